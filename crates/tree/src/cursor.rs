@@ -40,10 +40,12 @@ impl PathCursor {
                 self.next = id;
                 return paths;
             }
+
             let path = path_of(id);
             work += 1 + path.as_deref().map_or(0, path_work);
             paths.extend(path);
         }
+
         *self = PathCursor { next: u32::MAX, is_done: true };
         paths
     }

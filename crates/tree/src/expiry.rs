@@ -17,7 +17,7 @@ const CHECKS_MAX: usize = 1024;
 /// A deadline is `(now + timeout) / tick + 1` ticks, so a session expires between its timeout and
 /// one tick later (Java: `ExpiryQueue`).
 #[derive(Clone, Debug)]
-pub struct ExpiryQueue {
+struct ExpiryQueue {
     tick_ms: i64,
     buckets: BTreeMap<i64, BTreeSet<SessionId>>,
 }
@@ -31,10 +31,16 @@ impl ExpiryQueue {
         ((last_seen_ms + i64::from(timeout_ms)) / self.tick_ms + 1) * self.tick_ms
     }
 
+    fn insert(&mut self, session: SessionId, deadline: i64) {
+        self.buckets.entry(deadline).or_default().insert(session);
+    }
+
     /// Takes the first session that is due, with its deadline.
     fn pop_due(&mut self, now_ms: i64) -> Option<(SessionId, i64)> {
-        let mut bucket = self.buckets.first_entry().filter(|it| *it.key() <= now_ms)?;
+        let mut bucket = self.buckets.first_entry().filter(|bucket| *bucket.key() <= now_ms)?;
         let first = (bucket.get_mut().pop_first()?, *bucket.key());
+
+        // An empty bucket would stay first, and hide the due sessions after it.
         if bucket.get().is_empty() {
             bucket.remove();
         }
@@ -104,10 +110,11 @@ impl SessionTracker {
         let deadline = self.queue.deadline(now_ms, timeout_ms);
         let closing = self.sessions.get(&session).is_some_and(|known| known.closing);
         let tracked = TrackedSession { timeout_ms, closing, deadline };
+
         if let Some(before) = self.sessions.insert(session, tracked) {
             self.queue.remove(session, before.deadline);
         }
-        self.queue.buckets.entry(deadline).or_default().insert(session);
+        self.queue.insert(session, deadline);
     }
 
     /// Extends the session's deadline for activity at `last_seen_ms`, for example when its
@@ -116,6 +123,7 @@ impl SessionTracker {
         let Some(tracked) = self.sessions.get(&session).filter(|tracked| !tracked.closing) else {
             return;
         };
+
         if self.queue.deadline(last_seen_ms, tracked.timeout_ms) > tracked.deadline {
             self.track(session, tracked.timeout_ms, last_seen_ms);
         }
@@ -124,8 +132,9 @@ impl SessionTracker {
     /// Sets when a session that is not closing is checked next, without rounding to a tick.
     pub fn set_deadline(&mut self, session: SessionId, deadline: i64) {
         if let Some(tracked) = self.sessions.get_mut(&session).filter(|tracked| !tracked.closing) {
-            self.queue.remove(session, core::mem::replace(&mut tracked.deadline, deadline));
-            self.queue.buckets.entry(deadline).or_default().insert(session);
+            self.queue.remove(session, tracked.deadline);
+            tracked.deadline = deadline;
+            self.queue.insert(session, deadline);
         }
     }
 
@@ -184,16 +193,18 @@ impl SessionTracker {
             let Some(tracked) = self.sessions.get_mut(&session) else {
                 continue;
             };
+
             let new_deadline =
                 last_seen_ms(session).map(|at| self.queue.deadline(at, tracked.timeout_ms));
             match new_deadline {
                 Some(later) if later > due => {
                     tracked.deadline = later;
-                    self.queue.buckets.entry(later).or_default().insert(session);
+                    self.queue.insert(session, later);
                 }
                 Some(_) | None => expired.push(session),
             }
         }
+
         expired
     }
 }

@@ -6,6 +6,16 @@
 //! change the tree through that code.
 //!
 //! The crate is pure: it uses no clock, socket, file or ambient randomness.
+//!
+//! # Modules
+//! - `cursor`, `paged`, `sharded`: collections that grow and are read in small steps.
+//! - `acl/`: the [`Authenticator`], permission checks, and the table of distinct ACLs.
+//! - `store/`: each znode as a packed record, stored by its siblings and indexed by path.
+//! - `state/`: the [`Tree`], with sessions, ephemerals, quotas and the digest; its [`Compaction`].
+//! - `txn/`: prepares and applies transactions. The [`Overlay`] has the effects of pending ones.
+//! - `watch/`: the [`Watches`] of this server's connections.
+//! - `snapshot/`: the [`Loader`], and the [`View`], for which `store/` keeps old records.
+//! - `expiry`: the [`SessionTracker`], which decides when a session expires.
 #![no_std]
 #![deny(clippy::wildcard_enum_match_arm)]
 
@@ -36,7 +46,7 @@ pub use acl::auth::{
 pub use acl::permission::{ACL_ENTRIES_MAX, AclCache, mask_digests, permits};
 pub use acl::table::AclList;
 pub use cursor::PathCursor;
-pub use expiry::{ExpiryQueue, SessionTracker, TrackedSession};
+pub use expiry::{SessionTracker, TrackedSession};
 pub use snapshot::loader::{LoadError, Loader, deny_all_acl};
 pub use snapshot::view::{NodeView, ReleasedView, View};
 pub use state::compaction::Compaction;

@@ -66,13 +66,15 @@ impl<K: Hash + Eq, V> ShardedMap<K, V> {
         K: Borrow<Q>,
     {
         let hash = self.hasher.hash_one(key);
-        self.shards.of(hash).find(hash, |it| it.0.borrow() == key).map(|it| &it.1)
+        let (_, value) = self.shards.of(hash).find(hash, |entry| entry.0.borrow() == key)?;
+        Some(value)
     }
 
     #[inline]
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
         let hash = self.hasher.hash_one(key);
-        self.shards.of_mut(hash).find_mut(hash, |it| it.0 == *key).map(|it| &mut it.1)
+        let (_, value) = self.shards.of_mut(hash).find_mut(hash, |entry| entry.0 == *key)?;
+        Some(value)
     }
 
     /// Returns the value that the key had before.
@@ -80,23 +82,27 @@ impl<K: Hash + Eq, V> ShardedMap<K, V> {
         if let Some(known) = self.get_mut(&key) {
             return Some(core::mem::replace(known, value));
         }
+
         let hash = self.hasher.hash_one(&key);
-        let hasher = &self.hasher;
-        self.shards.of_mut(hash).insert_unique(hash, (key, value), |it| hasher.hash_one(&it.0));
+        let rehash = |entry: &(K, V)| self.hasher.hash_one(&entry.0);
+        self.shards.of_mut(hash).insert_unique(hash, (key, value), rehash);
         self.len += 1;
         None
     }
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let hash = self.hasher.hash_one(key);
-        let entry = self.shards.of_mut(hash).find_entry(hash, |it| it.0 == *key).ok()?;
+        let entry = self.shards.of_mut(hash).find_entry(hash, |entry| entry.0 == *key).ok()?;
+
         self.len -= 1;
-        Some(entry.remove().0.1)
+        let ((_, value), _) = entry.remove();
+        Some(value)
     }
 
     /// Removes all entries, and frees their memory.
     pub(crate) fn clear(&mut self) {
-        (self.shards, self.len) = (Shards::new(), 0);
+        self.shards = Shards::new();
+        self.len = 0;
     }
 
     /// The entries of the shard with this number, which is below [`SHARDS`].

@@ -32,23 +32,6 @@ pub enum DigestAlgorithm {
 }
 
 impl DigestAlgorithm {
-    /// Looks up an algorithm by its Java name, ignoring case. Returns `None` if it is unsupported.
-    #[must_use]
-    pub fn from_name(name: &str) -> Option<DigestAlgorithm> {
-        Some(match name.to_ascii_uppercase().as_str() {
-            "SHA" | "SHA1" | "SHA-1" => DigestAlgorithm::Sha1,
-            "SHA-224" | "SHA224" => DigestAlgorithm::Sha224,
-            "SHA-256" | "SHA256" => DigestAlgorithm::Sha256,
-            "SHA-384" | "SHA384" => DigestAlgorithm::Sha384,
-            "SHA-512" | "SHA512" => DigestAlgorithm::Sha512,
-            "SHA3-224" => DigestAlgorithm::Sha3_224,
-            "SHA3-256" => DigestAlgorithm::Sha3_256,
-            "SHA3-384" => DigestAlgorithm::Sha3_384,
-            "SHA3-512" => DigestAlgorithm::Sha3_512,
-            _ => return None,
-        })
-    }
-
     fn base64(self, bytes: &[u8]) -> String {
         match self {
             DigestAlgorithm::Sha1 => STANDARD.encode(sha1::Sha1::digest(bytes)),
@@ -86,6 +69,7 @@ impl DigestScheme {
 #[must_use]
 pub fn is_bare_secret(id: &str) -> bool {
     use DigestAlgorithm::*;
+
     let Some((user, hash)) = id.split_once(':') else { return false };
     let algorithms: &[_] = match hash.len() {
         28 => &[Sha1],
@@ -95,7 +79,7 @@ pub fn is_bare_secret(id: &str) -> bool {
         88 => &[Sha512, Sha3_512],
         _ => &[],
     };
-    algorithms.iter().any(|it| it.base64(user.as_bytes()) == hash)
+    algorithms.iter().any(|algorithm| algorithm.base64(user.as_bytes()) == hash)
 }
 
 /// The `sasl` scheme: the name that a SASL exchange has authenticated.
@@ -161,8 +145,9 @@ impl Authenticator {
             ("digest", Some(digest)) => {
                 let credentials = credentials.ok_or(AuthError)?;
                 let id = digest.identity(&String::from_utf8_lossy(credentials));
-                if digest.super_digest.as_deref().is_some_and(|known| constant_time_eq(known, &id))
-                {
+
+                let super_digest = digest.super_digest.as_deref();
+                if super_digest.is_some_and(|known| constant_time_eq(known, &id)) {
                     add(identities, Id::new("super", ""));
                 }
                 add(identities, Id::new("digest", id));
@@ -171,6 +156,7 @@ impl Authenticator {
             ("x509", _) if identities.iter().any(|id| id.scheme() == "x509") => {}
             _ => return Err(AuthError),
         }
+
         Ok(())
     }
 
@@ -191,9 +177,11 @@ impl Authenticator {
         subject: &str,
         identities: &mut Vec<Id<'static>>,
     ) -> Result<(), AuthError> {
-        if self.x509.as_ref().ok_or(AuthError)?.super_user.as_deref() == Some(subject) {
+        let x509 = self.x509.as_ref().ok_or(AuthError)?;
+        if x509.super_user.as_deref() == Some(subject) {
             add(identities, Id::new("super", subject.to_owned()));
         }
+
         add(identities, Id::new("x509", subject.to_owned()));
         Ok(())
     }
@@ -293,6 +281,7 @@ impl IpRange {
             Some((address, bits)) => (address, Some(bits)),
             None => (text, None),
         };
+
         let address = octets(address)?;
         let bits_max = address.len() * 8;
         let bits = bits.map_or(Some(bits_max), |bits| bits.parse().ok())?;
@@ -305,11 +294,13 @@ impl IpRange {
         let Some(address) = octets(address) else {
             return false;
         };
+
         let same_bits = |(index, (a, b)): (usize, (&u8, &u8))| {
             let bits = self.bits.saturating_sub(index * 8).min(8);
             let mask = !u8::MAX.checked_shr(u32::try_from(bits).unwrap_or(8)).unwrap_or(0);
             a & mask == b & mask
         };
+
         address.len() == self.address.len()
             && self.address.iter().zip(&address).enumerate().all(same_bits)
     }

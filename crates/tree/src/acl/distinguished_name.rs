@@ -15,6 +15,7 @@ pub(super) fn is_valid(text: &str) -> bool {
     if text.is_empty() {
         return true;
     }
+
     let mut rest = text;
     while let Some(after) = skip_attribute(rest) {
         match after.strip_prefix(SEPARATORS) {
@@ -31,6 +32,7 @@ fn skip_attribute(text: &str) -> Option<&str> {
     if !is_attribute_type(kind.trim_matches(|it| it <= ' ')) {
         return None;
     }
+
     let value = value.trim_start_matches(BLANKS);
     let rest = if let Some(hex) = value.strip_prefix('#') {
         let rest = hex.trim_start_matches(|it: char| it.is_ascii_hexdigit());
@@ -42,6 +44,7 @@ fn skip_attribute(text: &str) -> Option<&str> {
     } else {
         skip_string(value, false)?
     };
+
     Some(rest.trim_start_matches(BLANKS))
 }
 
@@ -50,10 +53,11 @@ fn is_attribute_type(text: &str) -> bool {
         Some((prefix, oid)) if prefix.eq_ignore_ascii_case("OID.") => oid,
         Some(_) | None => text,
     };
+
     let is_number = |arc: &str| !arc.is_empty() && arc.bytes().all(|it| it.is_ascii_digit());
-    let is_oid = matches!(oid.split_once('.'), Some(("0" | "1" | "2", _)));
-    (is_oid && oid.split('.').all(is_number))
-        || KEYWORDS.split(' ').any(|keyword| keyword.eq_ignore_ascii_case(text))
+    let has_root_arc = matches!(oid.split_once('.'), Some(("0" | "1" | "2", _)));
+    let is_oid = has_root_arc && oid.split('.').all(is_number);
+    is_oid || KEYWORDS.split(' ').any(|keyword| keyword.eq_ignore_ascii_case(text))
 }
 
 /// Returns the text from the closing quote or the next separator on.
@@ -75,6 +79,7 @@ fn skip_string(text: &str, is_quoted: bool) -> Option<&str> {
             [] => break,
         };
     }
+
     text.get(text.len() - rest.len()..)
 }
 

@@ -44,6 +44,7 @@ impl AclCache {
         if !AclCache::is_worthwhile(acl, identities) {
             return permits(schemes, acl, required, identities);
         }
+
         // The cache holds a reference to the list, so no other list can get the same address.
         let key = (AclList::as_ptr(acl).addr(), required);
         let mut known = self.0.borrow_mut();
@@ -70,6 +71,7 @@ pub fn permits(
         entry.perms & required != 0
             && ((scheme == "world" && name == "anyone") || identities.iter().any(matches_id))
     };
+
     // Check for the super user last. Most ACLs are open, so the identities are never read, which
     // saves a cache miss for each of thousands of watchers.
     acl.is_empty() || acl.iter().any(grants) || identities.iter().any(|id| id.scheme() == "super")
@@ -87,21 +89,27 @@ pub(crate) fn effective_acl<'a>(
     identities: &[Id<'static>],
 ) -> Result<Vec<Acl<'a>>, ErrorCode> {
     let requested = requested.unwrap_or_default();
-    let (mut effective, mut names_bytes): (Vec<Acl<'a>>, usize) = (Vec::new(), 0);
     if requested.len() > ACL_ENTRIES_MAX {
         return Err(ErrorCode::InvalidAcl);
     }
+
+    let mut effective: Vec<Acl<'a>> = Vec::new();
+    let mut names_bytes = 0;
     for (index, entry) in requested.iter().enumerate() {
         if requested[..index].contains(entry) {
             continue;
         }
+
         if entry.id.scheme() == "auth" {
             let own = identities.iter().filter(|id| schemes.is_authenticated(id.scheme()));
             let before = effective.len();
             effective.extend(own.map(|id| Acl { perms: entry.perms, id: id.clone() }));
-            names_bytes += effective[before..].iter().map(|it| it.id.name().len()).sum::<usize>();
-            let is_long = effective.len() > ACL_ENTRIES_MAX || names_bytes > NAMES_BYTES_MAX;
-            if effective.len() == before || is_long {
+            let added = &effective[before..];
+
+            // Each `auth` entry copies the identities, so a short request can make a huge list.
+            names_bytes += added.iter().map(|entry| entry.id.name().len()).sum::<usize>();
+            let is_too_long = effective.len() > ACL_ENTRIES_MAX || names_bytes > NAMES_BYTES_MAX;
+            if added.is_empty() || is_too_long {
                 return Err(ErrorCode::InvalidAcl);
             }
         } else {
@@ -109,6 +117,8 @@ pub(crate) fn effective_acl<'a>(
             effective.push(entry.clone());
         }
     }
+
+    // An empty list would be open to all.
     if effective.is_empty() { Err(ErrorCode::InvalidAcl) } else { Ok(effective) }
 }
 
@@ -134,6 +144,7 @@ pub fn mask_digests(acl: &[Acl<'static>]) -> Vec<Acl<'static>> {
         let user = entry.id.name().split(':').next().unwrap_or_default();
         Acl { perms: entry.perms, id: Id::new("digest", format!("{user}:x")) }
     };
+
     acl.iter().map(masked).collect()
 }
 

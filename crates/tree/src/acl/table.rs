@@ -55,12 +55,16 @@ impl AclTable {
     /// Adds a reference to the list, and stores the list if it is new.
     pub(crate) fn acquire(&mut self, list: Option<&[Acl<'_>]>) -> AclId {
         let Some(list) = list else { return AclId::OPEN };
+
         self.scratch.clear();
-        list.iter().for_each(|acl| acl.write(&mut self.scratch));
+        for acl in list {
+            acl.write(&mut self.scratch);
+        }
         let id = match self.by_bytes.get(self.scratch.as_slice()) {
             Some(id) => *id,
             None => self.insert(list),
         };
+
         if let Some(entry) = &mut self.entries[id as usize] {
             entry.ref_count += 1;
         }
@@ -75,6 +79,7 @@ impl AclTable {
         id
     }
 
+    /// Stores a new list without references. `scratch` must hold its encoding.
     fn insert(&mut self, list: &[Acl<'_>]) -> u32 {
         let encoded: Box<[u8]> = self.scratch.as_slice().into();
         let entry = Entry {
@@ -82,6 +87,7 @@ impl AclTable {
             encoded: encoded.clone(),
             ref_count: 0,
         };
+
         let id = self.free.pop().unwrap_or_else(|| {
             self.entries.push(None);
             u32::try_from(self.entries.len() - 1).expect("fewer than 2^32 distinct ACLs")
@@ -96,9 +102,11 @@ impl AclTable {
         if id == AclId::OPEN {
             return;
         }
+
         let slot = &mut self.entries[id.0 as usize];
         let Some(entry) = slot else { return };
         entry.ref_count -= 1;
+
         if entry.ref_count == 0 {
             self.by_bytes.remove(&entry.encoded);
             *slot = None;

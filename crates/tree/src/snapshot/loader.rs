@@ -56,6 +56,7 @@ impl AncestorStack {
     /// Pops up to the node at `path` and returns it. Clears the stack if that node is not on it.
     fn climb_to(&mut self, path: &str) -> Option<NodeId> {
         while self.nodes.pop_if(|(len, _)| *len > path.len()).is_some() {}
+
         let top = self.nodes.last().filter(|(len, _)| self.path.get(..*len) == Some(path));
         let found = top.map(|(_, id)| *id);
         if found.is_none() {
@@ -129,30 +130,38 @@ impl Loader {
     ) -> Result<(), LoadError> {
         if path.is_empty() {
             let acl = self.acl_of(path, acl_id);
-            let tree = &mut self.tree;
-            tree.store.set_acl(NodeId::ROOT, acl);
-            tree.update_data(NodeId::ROOT, "", data, |root| *root = stat);
+            self.tree.store.set_acl(NodeId::ROOT, acl);
+            self.tree.update_data(NodeId::ROOT, "", data, |root| *root = stat);
             return Ok(());
         }
+
         let no_parent = || LoadError::NoParent { path: path.into() };
         let (parent, name) = wire::path::split(path).ok_or_else(no_parent)?;
         let parent = self.find_parent(parent)?.ok_or_else(no_parent)?;
+
         let acl = self.acl_of(path, acl_id);
-        let digest = match self.tree.options.digest_disabled {
-            true => NodeDigest::default(),
-            false => digest,
-        };
+        let digest = if self.tree.options.digest_disabled { NodeDigest::default() } else { digest };
         let new_node = NewNode { path, name, data, acl, stat, digest };
         let id = self.tree.insert_unindexed(parent, &new_node);
-        let store = &mut self.tree.store;
-        match &mut self.index_builder {
-            Some(index_builder) => store.add_to_builder(id, path, index_builder),
-            None => match store.lookup(path) {
-                lookup if lookup.node.is_none() => store.index(id, lookup),
-                _ => return Err(LoadError::Duplicate { path: path.into() }),
-            },
-        }
+
+        self.index_node(id, path)?;
         self.ancestors.descend_to(path, id);
+        Ok(())
+    }
+
+    /// Adds a node to the index, or to its builder, which finds duplicates only when it builds.
+    fn index_node(&mut self, id: NodeId, path: &str) -> Result<(), LoadError> {
+        let store = &mut self.tree.store;
+        if let Some(index_builder) = &mut self.index_builder {
+            store.add_to_builder(id, path, index_builder);
+            return Ok(());
+        }
+
+        let lookup = store.lookup(path);
+        if lookup.node.is_some() {
+            return Err(LoadError::Duplicate { path: path.into() });
+        }
+        store.index(id, lookup);
         Ok(())
     }
 
@@ -160,11 +169,15 @@ impl Loader {
         match self.ancestors.climb_to(path) {
             Some(parent) => Ok(Some(parent)),
             None if path == "/" => Ok(Some(NodeId::ROOT)),
-            None => self.index().map(|()| self.tree.store.find_parent(path)),
+            None => {
+                // The order is not depth first, so only a lookup by path can find the parent.
+                self.build_index()?;
+                Ok(self.tree.store.find_parent(path))
+            }
         }
     }
 
-    fn index(&mut self) -> Result<(), LoadError> {
+    fn build_index(&mut self) -> Result<(), LoadError> {
         let Some(index_builder) = self.index_builder.take() else { return Ok(()) };
         self.tree.store.build_index(index_builder).map_err(|path| LoadError::Duplicate { path })
     }
@@ -174,6 +187,7 @@ impl Loader {
         let acls = &mut self.tree.acls;
         match (number, self.acls.get(&number)) {
             (_, Some(id)) => {
+                // Without a reference for each node, a list in use would be freed (ZOOKEEPER-3306).
                 mutant!(AclUsesUncounted, return *id);
                 acls.add_ref(*id)
             }
@@ -196,15 +210,21 @@ impl Loader {
     /// # Errors
     /// Returns an error if two nodes have the same path.
     pub fn finish(mut self, last_zxid: Zxid) -> Result<Tree, LoadError> {
-        self.index()?;
+        self.build_index()?;
         self.tree.last_zxid = last_zxid;
-        self.acls.drain().for_each(|(_, list)| self.tree.acls.release(list));
+
+        // Without the loader's references, the lists that no node uses are freed.
+        for (_, list) in self.acls.drain() {
+            self.tree.acls.release(list);
+        }
+
         for (quota_path, name) in self.quota_nodes() {
             match name {
                 quota::LIMITS => self.tree.limited.insert(&quota_path),
                 _ => self.tree.recount_quota(&quota_path),
             }
         }
+
         Ok(self.tree)
     }
 
@@ -214,9 +234,9 @@ impl Loader {
         let Some(top) = store.find(quota::ROOT) else {
             return Vec::new();
         };
+
         let mut found = Vec::new();
-        let mut at = store.next_preorder(top, top);
-        while let Some(id) = at {
+        for id in store.subtree(top).skip(1) {
             let name = [quota::LIMITS, quota::STATS]
                 .into_iter()
                 .find(|name| store.node(id).name() == *name);
@@ -224,7 +244,6 @@ impl Loader {
             if let (Some(name), Some(quota_path)) = (name, quota::limited_path(&parent)) {
                 found.push((quota_path.into(), name));
             }
-            at = store.next_preorder(id, top);
         }
         found
     }

@@ -32,8 +32,10 @@ pub struct View {
     digest: u64,
     node_count: usize,
     walk: Walk,
-    /// The visited nodes whose pre-images are not released yet, and the memory of those.
-    releasable: (Vec<NodeId>, usize),
+    /// The visited nodes whose pre-images are not released yet.
+    releasable: Vec<NodeId>,
+    /// The memory of those pre-images.
+    releasable_bytes: usize,
 }
 
 /// A preorder traversal that never reads a visited node again.
@@ -90,7 +92,8 @@ impl Tree {
             last_zxid: self.last_zxid,
             digest: self.digest,
             node_count: self.store.len(),
-            releasable: (Vec::new(), 0),
+            releasable: Vec::new(),
+            releasable_bytes: 0,
             walk: Walk {
                 at: NodeId::ROOT,
                 previous: NodeId::NONE,
@@ -107,7 +110,9 @@ impl Tree {
 
     /// Takes out the pre-images of the nodes that the view has visited.
     pub fn release_visited(&mut self, view: &mut View) -> ReleasedView {
-        let (ids, _) = core::mem::take(&mut view.releasable);
+        let ids = core::mem::take(&mut view.releasable);
+        view.releasable_bytes = 0;
+
         let release = |id| self.store.pre_images_mut(view.id)?.release(id);
         ReleasedView { _all: None, _visited: ids.into_iter().filter_map(release).collect() }
     }
@@ -148,7 +153,7 @@ impl View {
     /// The memory that [`Tree::release_visited`] would free.
     #[must_use]
     pub fn releasable_bytes(&self) -> usize {
-        self.releasable.1
+        self.releasable_bytes
     }
 
     /// Sessions with their timeouts in milliseconds.
@@ -171,17 +176,23 @@ impl View {
     pub fn visit(&mut self, tree: &Tree, mut visit: impl FnMut(NodeView<'_>) -> bool) -> bool {
         let pre_images =
             tree.store.pre_images(self.id).expect("a view is read only while it is active");
+
         let walk = &mut self.walk;
         while walk.at != NodeId::NONE {
             let id = walk.at;
             if id.chunk() != walk.previous.chunk() {
                 tree.store.prefetch_subtrees(id);
             }
-            let pre_image = pre_images.visit(id).inspect(|pre_image| {
-                self.releasable.0.push(id);
-                self.releasable.1 += pre_image.bytes();
-            });
-            let node = pre_image.map_or_else(|| tree.store.node(id), PreImage::node);
+
+            let node = match pre_images.visit(id) {
+                Some(pre_image) => {
+                    self.releasable.push(id);
+                    self.releasable_bytes += pre_image.bytes();
+                    pre_image.node()
+                }
+                None => tree.store.node(id),
+            };
+
             let path_len = walk.enter(id, node);
             let wants_more = visit(NodeView {
                 path: &walk.path,
@@ -189,12 +200,16 @@ impl View {
                 acl_id: node.acl().number(),
                 stat: node.stat(),
             });
+
+            // The walk moves on before it pauses. A visited node gets no pre-image, so its links
+            // may have changed by the next call.
             tree.store.prefetch_chunks(id, node.links().children);
             walk.leave(node.links(), path_len);
             if !wants_more {
                 break;
             }
         }
+
         walk.at != NodeId::NONE
     }
 }
@@ -215,16 +230,21 @@ impl Walk {
     fn leave(&mut self, links: Links, path_len: usize) {
         if links.first_child != NodeId::NONE {
             self.above.push(Level { top: self.at, next: links.next, path_len });
-            (self.previous, self.at) = (NodeId::NONE, links.first_child);
+            self.previous = NodeId::NONE;
+            self.at = links.first_child;
             return;
         }
+
         self.path.truncate(path_len);
-        (self.previous, self.at) = (self.at, links.next);
+        self.previous = self.at;
+        self.at = links.next;
+
         while self.at == NodeId::NONE
             && let Some(level) = self.above.pop()
         {
             self.path.truncate(level.path_len);
-            (self.previous, self.at) = (level.top, level.next);
+            self.previous = level.top;
+            self.at = level.next;
         }
     }
 }

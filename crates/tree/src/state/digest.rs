@@ -58,6 +58,7 @@ fn hashers() -> &'static Hashers {
 /// CRC-32 of path and data.
 pub(crate) fn prefix(path: &str, data: Option<&[u8]>) -> u32 {
     let mut crc = hashers().standard.clone();
+    // Java hashes the root under the empty path.
     crc.update(if path == "/" { b"" } else { path.as_bytes() });
     crc.update(data.unwrap_or_default());
     crc.finalize()
@@ -74,11 +75,13 @@ pub(crate) fn contribution(prefix: u32, stat: &StatPersisted) -> u64 {
     for (slot, value) in bytes[4..].chunks_exact_mut(8).zip(longs) {
         slot.copy_from_slice(&value.to_be_bytes());
     }
+
     let ints = [stat.version, stat.cversion, stat.aversion];
     for (slot, value) in bytes[44..56].chunks_exact_mut(4).zip(ints) {
         slot.copy_from_slice(&value.to_be_bytes());
     }
     bytes[56..].copy_from_slice(&stat.ephemeral_owner.to_be_bytes());
+
     let mut crc = hashers().zeroed.clone();
     crc.update(&bytes);
     u64::from(crc.finalize())

@@ -65,7 +65,8 @@ impl Tree {
         prefix: &str,
     ) -> impl Iterator<Item = String> + use<'_> {
         let search = self.ephemerals.get(&session).zip(Prefix::resolve(&self.store, prefix));
-        let ids = search.map(|(owned, it)| it.walk(owned).unwrap_or_else(|| it.filter(owned)));
+        let ids = search
+            .map(|(owned, prefix)| prefix.walk(owned).unwrap_or_else(|| prefix.filter(owned)));
         ids.into_iter().flatten().map(|id| self.store.path(id))
     }
 }
@@ -81,6 +82,7 @@ impl<'a> Prefix<'a> {
     /// Returns `None` if no path can start with the text.
     fn resolve(store: &'a Store, text: &'a str) -> Option<Prefix<'a>> {
         let (parent, stem) = if text.is_empty() { ("", "") } else { text.rsplit_once('/')? };
+        // The parent is `/` only for a text such as `//a`, which must not match below the root.
         let parent = store.find(parent).filter(|_| parent != "/")?;
         Some(Prefix { store, parent, stem: stem.as_bytes() })
     }
@@ -93,32 +95,40 @@ impl<'a> Prefix<'a> {
     fn walk(&self, owned: &BTreeSet<NodeId>) -> Option<Vec<NodeId>> {
         let children = self.store.node(self.parent).links().children as usize;
         let steps = (owned.len() / 4).checked_sub(children)?;
+
         let tops = self.store.child_ids(self.parent).filter(|id| self.has_stem(*id));
         let mut matching = tops.flat_map(|top| self.store.subtree(top));
         let mut found: Vec<NodeId> = matching.by_ref().take(steps).collect();
-        matching.next().is_none().then(|| {
-            found.retain(|id| owned.contains(id));
-            found
-        })
+        if matching.next().is_some() {
+            return None;
+        }
+
+        found.retain(|id| owned.contains(id));
+        Some(found)
     }
 
     /// Finds the matching nodes among the owned ones.
     fn filter(&self, owned: &BTreeSet<NodeId>) -> Vec<NodeId> {
         // Neighbors are often siblings, so the last parent's result is kept.
-        let mut last = (NodeId::ROOT, false);
+        let mut last_parent = NodeId::ROOT;
+        let mut is_covered = false;
         let is_match = |id: &NodeId| {
             let parent = self.store.node(*id).links().parent;
             if parent == self.parent {
                 return self.has_stem(*id);
             }
-            if last.0 != parent {
-                last = (parent, self.covers(parent));
+
+            if last_parent != parent {
+                last_parent = parent;
+                is_covered = self.covers(parent);
             }
-            last.1
+            is_covered
         };
+
         owned.iter().copied().filter(is_match).collect()
     }
 
+    /// True if the node's path starts with the prefix.
     fn covers(&self, mut id: NodeId) -> bool {
         while id != NodeId::ROOT {
             let parent = self.store.node(id).links().parent;

@@ -30,10 +30,8 @@ pub struct Limits {
 /// True if the request creates a stats node, which triggers a recount of the subtree.
 pub(crate) fn triggers_recount(request: &WriteRequest<'_>) -> bool {
     let Some(create) = request.as_create() else { return false };
-    create
-        .path
-        .rsplit_once('/')
-        .is_some_and(|(parent, name)| name == STATS && limited_path(parent).is_some())
+    let Some((parent, name)) = create.path.rsplit_once('/') else { return false };
+    name == STATS && limited_path(parent).is_some()
 }
 
 /// Refuses a limits or stats node on which Java before 3.9.7 fails, at each write or at its start.
@@ -48,20 +46,23 @@ fn validate_below_root(below: &str, data: Option<&[u8]>) -> Result<(), ErrorCode
     let Some((limited, LIMITS | STATS)) = below.rsplit_once('/') else {
         return Ok(());
     };
-    // Java's `split` drops trailing empty parts.
+
+    let is_valid = !limited.is_empty() && data.is_some_and(is_parsable_by_java);
+    if is_valid { Ok(()) } else { Err(ErrorCode::BadArguments) }
+}
+
+/// True for a list of `key=number` pairs. Java's `split` drops trailing empty parts.
+fn is_parsable_by_java(data: &[u8]) -> bool {
     let is_pair = |pair: &str| {
         let mut parts = pair.trim_end_matches('=').split('=');
         parts.next().is_some_and(|key| !key.is_empty())
             && parts.next().is_some_and(|value| value.is_empty() || value.parse::<i64>().is_ok())
     };
-    let is_list = |text: &str| {
-        let text = text.trim_end_matches([',', ';']);
-        !text.starts_with([',', ';'])
-            && text.split([',', ';']).all(|it| it.is_empty() || is_pair(it))
-    };
-    let is_valid =
-        !limited.is_empty() && data.is_some_and(|it| is_list(&String::from_utf8_lossy(it)));
-    is_valid.then_some(()).ok_or(ErrorCode::BadArguments)
+
+    let text = String::from_utf8_lossy(data);
+    let text = text.trim_end_matches([',', ';']);
+    !text.starts_with([',', ';'])
+        && text.split([',', ';']).all(|part| part.is_empty() || is_pair(part))
 }
 
 impl Limits {
@@ -90,6 +91,7 @@ impl Limits {
             let (Some(key), Some(value)) = (parts.next(), parts.next()) else {
                 continue;
             };
+
             let value = value.trim().parse().unwrap_or(-1);
             match key.trim() {
                 "count" => limits.count = value,
@@ -99,6 +101,7 @@ impl Limits {
                 _ => {}
             }
         }
+
         limits
     }
 
@@ -170,6 +173,7 @@ impl LimitedPaths {
         if self.paths.is_empty() || path.starts_with("/zookeeper/") {
             return None;
         }
+
         let lengths = self.lengths.range(..=path.len()).rev().map(|(length, _)| *length);
         let ends = lengths.filter(|end| matches!(path.as_bytes().get(*end), None | Some(b'/')));
         ends.map(|end| &path[..end]).find(|ancestor| self.paths.contains(*ancestor))

@@ -79,9 +79,9 @@ impl Tree {
     #[must_use]
     pub fn new(options: Options) -> Tree {
         let mut tree = Tree::root_only(options);
-        let open = StatPersisted::default();
-        let zookeeper = tree.insert_empty(NodeId::ROOT, "/zookeeper", AclId::OPEN, open);
-        tree.insert_empty(zookeeper, quota::ROOT, AclId::OPEN, open);
+        let stat = StatPersisted::default();
+        let zookeeper = tree.insert_empty(NodeId::ROOT, "/zookeeper", AclId::OPEN, stat);
+        tree.insert_empty(zookeeper, quota::ROOT, AclId::OPEN, stat);
         tree.add_config_node();
         tree
     }
@@ -101,6 +101,7 @@ impl Tree {
         let prefix = digest::prefix("", Some(b""));
         let root =
             Content { name: "", data: Some(b""), stat, acl: AclId::OPEN, digest_prefix: prefix };
+
         Tree {
             options,
             store: Store::new(options.hash_seed, &root),
@@ -197,9 +198,7 @@ impl Tree {
     #[must_use]
     pub fn highest_counter(&self) -> (String, i32) {
         let counter = |id: &NodeId| self.store.node(*id).stat().cversion;
-        let next = |id: &NodeId| self.store.next_preorder(*id, NodeId::ROOT);
-        let all = core::iter::successors(Some(NodeId::ROOT), next);
-        let highest = all.max_by_key(counter).unwrap_or(NodeId::ROOT);
+        let highest = self.store.subtree(NodeId::ROOT).max_by_key(counter).unwrap_or(NodeId::ROOT);
         (self.store.path(highest), counter(&highest))
     }
 
@@ -247,8 +246,10 @@ impl Tree {
         if self.store.len() <= CACHED_NODES_MAX {
             return;
         }
+
         let mut batch = [&[][..]; PREFETCH_MAX];
         let batch = fill_from(&mut batch, paths);
+
         // A single lookup gains nothing.
         if batch.len() > 1 {
             self.store.prefetch(batch);
@@ -275,7 +276,8 @@ impl Tree {
     pub fn quota(&self, path: &str) -> Option<(quota::Limits, quota::Limits)> {
         let read = |path: &str| Some(quota::Limits::parse(self.node(path)?.data()?));
         let limits = read(&quota::limits_path(path))?;
-        Some((limits, read(&quota::stats_path(path)).unwrap_or(quota::Limits::usage(0, 0))))
+        let usage = read(&quota::stats_path(path)).unwrap_or(quota::Limits::usage(0, 0));
+        Some((limits, usage))
     }
 
     /// The container and TTL nodes that are due for deletion: childless, and unused for long
@@ -312,15 +314,19 @@ impl Tree {
 
     fn is_due(&self, id: NodeId, wall_ms: i64, never_used_ms: i64) -> bool {
         let node = self.store.node(id);
+        if node.links().children > 0 {
+            return false;
+        }
+
         let stat = node.stat();
         let idle_ms = wall_ms.saturating_sub(stat.mtime);
-        node.links().children == 0
-            && match Owner::read(stat.ephemeral_owner, self.options.types) {
-                Owner::Container if stat.cversion > 0 => true,
-                Owner::Container => never_used_ms > 0 && idle_ms > never_used_ms,
-                Owner::Ttl(ttl_ms) => idle_ms > ttl_ms,
-                Owner::Persistent | Owner::Session(_) => false,
-            }
+        match Owner::read(stat.ephemeral_owner, self.options.types) {
+            // A container that has had no child yet may be about to get its first one.
+            Owner::Container if stat.cversion <= 0 => never_used_ms > 0 && idle_ms > never_used_ms,
+            Owner::Container => true,
+            Owner::Ttl(ttl_ms) => idle_ms > ttl_ms,
+            Owner::Persistent | Owner::Session(_) => false,
+        }
     }
 
     pub(crate) fn node_ref(&self, id: NodeId) -> NodeRef<'_> {
@@ -334,10 +340,11 @@ impl Tree {
         acl: AclId,
         stat: StatPersisted,
     ) -> NodeId {
-        let lookup = self.store.lookup(path);
         let name = path.rsplit_once('/').map_or(path, |(_, name)| name);
         let data = Some(&b""[..]);
         let digest = self.digest_of(path, self.digest_prefix(path, data), &stat);
+
+        let lookup = self.store.lookup(path);
         self.insert_node(parent, lookup, &NewNode { path, name, data, acl, stat, digest })
     }
 
@@ -356,14 +363,17 @@ impl Tree {
     /// Like `insert_node`, but does not add the node to the index.
     pub(crate) fn insert_unindexed(&mut self, parent: NodeId, new_node: &NewNode<'_>) -> NodeId {
         let NewNode { path, name, data, acl, stat, digest } = *new_node;
-        self.digest = self.digest.wrapping_add(digest.contribution);
         let content = Content { name, data, stat, acl, digest_prefix: digest.prefix };
         let id = self.store.insert(parent, &content);
-        self.path_bytes += path.len();
+
+        self.digest = self.digest.wrapping_add(digest.contribution);
         self.has_portable_digest &= name.is_ascii();
+
         let data_len = data.map_or(0, <[u8]>::len);
+        self.path_bytes += path.len();
         self.data_bytes += data_len;
         self.totals.record_insertion(&self.store, parent, data_len);
+
         match Owner::read(stat.ephemeral_owner, self.options.types) {
             Owner::Persistent => {}
             Owner::Session(session) => {
@@ -384,15 +394,20 @@ impl Tree {
         let stat = node.stat();
         let data_len = node.data_len();
         let acl = node.acl();
+
         if self.is_in_digest(path) {
             let removed = digest::contribution(node.digest_prefix(), &stat);
             self.digest = self.digest.wrapping_sub(removed);
         }
+
+        // The totals read the node, so they are updated while the store still holds it.
         self.totals.record_removal(&self.store, id);
         self.store.remove(id, path);
         self.acls.release(acl);
+
         self.path_bytes -= path.len();
         self.data_bytes -= data_len;
+
         match Owner::read(stat.ephemeral_owner, self.options.types) {
             Owner::Persistent => {}
             Owner::Session(session) => self.remove_ephemeral(session, id),
@@ -422,6 +437,7 @@ impl Tree {
         let node = self.store.node(id);
         let before = node.stat();
         let prefix = node.digest_prefix();
+
         let mut after = before;
         f(&mut after);
         self.store.set_stat(id, &after);
@@ -450,19 +466,23 @@ impl Tree {
         f: impl FnOnce(&mut StatPersisted),
     ) -> usize {
         debug_assert_eq!(prefix, self.digest_prefix(path, data), "wrong CRC for {path}");
+
         let node = self.store.node(id);
         let before = node.stat();
         let old_prefix = node.digest_prefix();
         let old_len = node.data_len();
+
         let mut after = before;
         f(&mut after);
         self.store.set(id, data, &after, prefix);
+
         let new_len = data.map_or(0, <[u8]>::len);
         if new_len != old_len {
             self.data_bytes = self.data_bytes - old_len + new_len;
             let change = Usage { nodes: 0, bytes: signed(new_len) - signed(old_len) };
             self.totals.record_change(&self.store, self.store.node(id).links().parent, change);
         }
+
         self.update_digest(path, (old_prefix, &before), (prefix, &after));
         old_len
     }
@@ -488,10 +508,10 @@ impl Tree {
 
     /// A new node's contribution to the digest.
     pub(crate) fn digest_of(&self, path: &str, prefix: u32, stat: &StatPersisted) -> NodeDigest {
-        match self.is_in_digest(path) {
-            true => NodeDigest { prefix, contribution: digest::contribution(prefix, stat) },
-            false => NodeDigest::default(),
+        if !self.is_in_digest(path) {
+            return NodeDigest::default();
         }
+        NodeDigest { prefix, contribution: digest::contribution(prefix, stat) }
     }
 
     /// True if the node at `path` is part of the digest.
@@ -504,6 +524,7 @@ impl Tree {
         let Some(stats) = self.store.find(&quota::stats_path(path)) else {
             return;
         };
+
         let used = self.store.find(path).map(|top| self.usage(top)).unwrap_or_default();
         let text = quota::Limits::usage(used.nodes, used.bytes).to_string();
         self.update_data(stats, &quota::stats_path(path), Some(text.as_bytes()), |_| {});
@@ -514,6 +535,7 @@ impl Tree {
         if top == NodeId::ROOT {
             return Usage { nodes: signed(self.store.len()), bytes: signed(self.data_bytes) };
         }
+
         let mut usage = self.totals.below(&self.store, top);
         usage += Usage::of_node(self.store.node(top).data_len());
         usage
@@ -595,15 +617,16 @@ impl<'t> NodeRef<'t> {
     pub fn children_bytes(&self) -> usize {
         let store = &self.tree.store;
         let names = store.child_names(self.id).map(|name| size_of::<i32>() + name.len());
-        size_of::<i32>()
-            + match store.child_lists.find(self.id) {
-                Some(pieces) => pieces.map(<[u8]>::len).sum(),
-                None => names.sum::<usize>(),
-            }
+        let names_bytes: usize = match store.child_lists.find(self.id) {
+            Some(pieces) => pieces.map(<[u8]>::len).sum(),
+            None => names.sum(),
+        };
+        size_of::<i32>() + names_bytes
     }
 
     /// Appends the names of the children in wire format. Returns the total length of the names in
     /// bytes.
+    ///
     /// Returns `None`, with a part of the list in `out`, if the list exceeds `bytes_max`. A long
     /// list is cached, if all cached lists then take at most `cache_bytes_max`.
     pub fn write_children(
@@ -617,11 +640,13 @@ impl<'t> NodeRef<'t> {
         let begin = out.len();
         let count = self.node.links().children as usize;
         self.child_count().write(out);
+
         if let Some(pieces) = store.child_lists.find(self.id) {
             let bytes = pieces.clone().map(<[u8]>::len).sum::<usize>();
             if LENGTH_BYTES + bytes > bytes_max {
                 return None;
             }
+
             // Without spare room, the stat after the list would move all of it.
             out.reserve(bytes + size_of::<Stat>());
             pieces.for_each(|names| out.extend_from_slice(names));
@@ -631,10 +656,12 @@ impl<'t> NodeRef<'t> {
                 Some(name).write(out);
                 (out.len() - begin <= bytes_max).then_some(())
             })?;
+
             let names = &out[begin + LENGTH_BYTES..];
             let ids = store.child_ids(self.id);
             store.child_lists.insert(self.id, names, count, ids, cache_bytes_max);
         }
+
         Some(out.len() - begin - LENGTH_BYTES * (1 + count))
     }
 

@@ -47,8 +47,10 @@ impl AddAssign for Usage {
 /// The usage of the descendants of each node but the root.
 pub(crate) struct SubtreeTotals {
     stored: ShardedMap<NodeId, Usage>,
-    /// The latest changes, all to children of this node. Consecutive writes often share a parent.
-    pending: (NodeId, Usage),
+    /// The sum of the latest changes, all to children of `pending_parent`. Consecutive writes often
+    /// share a parent.
+    pending: Usage,
+    pending_parent: NodeId,
     /// Creations to skip before the next sample.
     until_sample: u64,
     random: Prng,
@@ -62,16 +64,20 @@ fn lineage(store: &Store, id: NodeId) -> impl Iterator<Item = NodeId> {
 
 impl SubtreeTotals {
     pub(crate) fn new(seed: u64) -> SubtreeTotals {
-        let stored = ShardedMap::new(seed);
-        let pending = (NodeId::ROOT, Usage::default());
-        SubtreeTotals { stored, pending, until_sample: 0, random: Prng::new(seed) }
+        SubtreeTotals {
+            stored: ShardedMap::new(seed),
+            pending: Usage::default(),
+            pending_parent: NodeId::ROOT,
+            until_sample: 0,
+            random: Prng::new(seed),
+        }
     }
 
     /// The usage of the descendants of a node other than the root.
     pub(crate) fn below(&self, store: &Store, top: NodeId) -> Usage {
         let Some(mut usage) = self.stored.get(&top).copied() else { return walk(store, top) };
-        if lineage(store, self.pending.0).any(|id| id == top) {
-            usage += self.pending.1;
+        if lineage(store, self.pending_parent).any(|id| id == top) {
+            usage += self.pending;
         }
         usage
     }
@@ -90,21 +96,23 @@ impl SubtreeTotals {
         let node = store.node(id);
         let change = Usage { nodes: -1, bytes: -Usage::of_node(node.data_len()).bytes };
         self.record_change(store, node.links().parent, change);
+
+        // A later node in this slot must not inherit the totals.
         self.stored.remove(&id);
     }
 
     /// Counts a change to the children of `parent`.
     pub(crate) fn record_change(&mut self, store: &Store, parent: NodeId, change: Usage) {
-        if self.pending.0 != parent {
+        if self.pending_parent != parent {
             self.flush(store);
-            self.pending.0 = parent;
+            self.pending_parent = parent;
         }
-        self.pending.1 += change;
+        self.pending += change;
     }
 
     fn flush(&mut self, store: &Store) {
-        let change = core::mem::take(&mut self.pending.1);
-        for id in lineage(store, self.pending.0) {
+        let change = core::mem::take(&mut self.pending);
+        for id in lineage(store, self.pending_parent) {
             if let Some(usage) = self.stored.get_mut(&id) {
                 *usage += change;
             }
@@ -115,19 +123,24 @@ impl SubtreeTotals {
     #[cold]
     fn sample(&mut self, store: &Store, parent: NodeId) {
         self.until_sample = self.random.below(SAMPLE_GAP_MAX);
+
+        // The walk sees the pending change in the store. A later flush would count it twice.
         self.flush(store);
+
         let mut counted = NodeId::NONE;
         let mut usage = Usage::default();
         for id in lineage(store, parent) {
             if self.stored.get(&id).is_some() {
                 return;
             }
+
             for child in store.child_ids(id) {
                 usage += Usage::of_node(store.node(child).data_len());
                 if child != counted {
                     usage += walk(store, child);
                 }
             }
+
             if usage.nodes >= STORED_NODES_MIN {
                 self.stored.insert(id, usage);
             }

@@ -49,14 +49,13 @@ pub(super) struct Arena {
 
 impl Arena {
     pub(super) fn new() -> Arena {
-        let (shared_slots, owned, open, unused) = Default::default();
         Arena {
             chunks: PagedVec::new(),
             owners: PagedVec::new(),
-            shared_slots,
-            owned,
-            open,
-            unused,
+            shared_slots: Vec::new(),
+            owned: BTreeSet::new(),
+            open: BTreeSet::new(),
+            unused: Vec::new(),
         }
     }
 
@@ -82,14 +81,17 @@ impl Arena {
         if children < SHARED_CHILDREN {
             return Placement { id: self.take_shared_slot(), next: first, ahead: CHUNK };
         }
+
         let ahead = children / CHILDREN_PER_RESERVED;
         let has_room = self.is_owned(first) && self[first.chunk()].free_slots().next().is_some();
-        let Some(next) = has_room.then_some(first).or_else(|| self.child_beside_gap(parent)) else {
+        let neighbor = if has_room { Some(first) } else { self.child_beside_gap(parent) };
+        let Some(next) = neighbor else {
             let id = self.take_chunk(parent);
             self.owned.insert((parent, id));
             self.open.insert((parent, id));
             return Placement { id, next: first, ahead };
         };
+
         let mut free = self.chunks[next.chunk()].free_slots();
         let id = next.with_slot(free.next().expect("an open chunk has a free slot"));
         if free.next().is_none() {
@@ -108,6 +110,7 @@ impl Arena {
     pub(super) fn release(&mut self, id: NodeId) {
         let owner = self.owners[id.chunk()];
         let chunk = &mut self.chunks[id.chunk()];
+
         if owner == NodeId::NONE {
             self.shared_slots.push(id);
         } else if chunk.is_empty() {
@@ -123,11 +126,13 @@ impl Arena {
     }
 
     fn take_shared_slot(&mut self) -> NodeId {
-        self.shared_slots.pop().unwrap_or_else(|| {
-            let start = self.take_chunk(NodeId::NONE);
-            self.shared_slots.extend((1..CHUNK).rev().map(|slot| start.with_slot(slot)));
-            start
-        })
+        if let Some(id) = self.shared_slots.pop() {
+            return id;
+        }
+
+        let start = self.take_chunk(NodeId::NONE);
+        self.shared_slots.extend((1..CHUNK).rev().map(|slot| start.with_slot(slot)));
+        start
     }
 
     /// Returns the first slot of an empty chunk.
@@ -137,6 +142,8 @@ impl Arena {
             self.owners.push(owner);
             NodeId::at(self.chunks.len() - 1, 0)
         });
+
+        debug_assert!(self[start.chunk()].is_empty(), "only an empty chunk changes its owner");
         self.owners[start.chunk()] = owner;
         start
     }

@@ -76,6 +76,7 @@ impl Names {
             let length = bytes[offset as usize..].first_chunk().expect("each child has a name");
             offset += LENGTH_BYTES + u32::from_be_bytes(*length);
         }
+
         Names { bytes: bytes.to_vec(), offsets }
     }
 
@@ -97,8 +98,12 @@ impl Names {
         changes: Option<&'a Changes>,
     ) -> impl Iterator<Item = &'a [u8]> + Clone {
         static NO_HOLES: Holes = Holes(BTreeMap::new());
-        let added = changes.into_iter().flat_map(|it| it.added_holes.pieces(&it.added.bytes));
-        added.chain(changes.map_or(&NO_HOLES, |it| &it.holes).pieces(&self.bytes))
+
+        let added = changes
+            .into_iter()
+            .flat_map(|changes| changes.added_holes.pieces(&changes.added.bytes));
+        let holes = changes.map_or(&NO_HOLES, |changes| &changes.holes);
+        added.chain(holes.pieces(&self.bytes))
     }
 }
 
@@ -148,17 +153,19 @@ impl Changes {
     /// Adds the newest child. Returns false if the list must be dropped.
     pub(super) fn insert(&mut self, original: &Names, child: NodeId, name: &[u8]) -> bool {
         let allowance = original.allowance();
-        let length = to_offset(name.len());
         if self.added.len() >= allowance.added_names {
             return false;
         }
+
         if self.added.bytes.is_empty() {
             self.added.bytes = vec![0; allowance.added_bytes];
             self.added_holes.insert(0, to_offset(allowance.added_bytes));
         }
+        let length = to_offset(name.len());
         let Some(start) = self.added_holes.take_from_first(LENGTH_BYTES + length) else {
             return false;
         };
+
         let (prefix, rest) = self.added.bytes[start as usize..].split_at_mut(LENGTH_BYTES as usize);
         prefix.copy_from_slice(&length.to_be_bytes());
         rest[..name.len()].copy_from_slice(name);
@@ -168,6 +175,7 @@ impl Changes {
 
     /// Removes a child. Returns false if the list must be dropped.
     pub(super) fn remove(&mut self, original: &Names, child: NodeId, name: &[u8]) -> bool {
+        // The added names come first, because one may have the id of a deleted original child.
         let (holes, start) = if let Some(start) = self.added.offsets.get(&child) {
             (&mut self.added_holes, *start)
         } else {
@@ -175,7 +183,8 @@ impl Changes {
             (&mut self.holes, original.offsets[&child])
         };
         holes.insert(start, start + LENGTH_BYTES + to_offset(name.len()));
-        self.removed <= original.len() / 2
-            && self.holes.0.len() + self.added_holes.0.len() <= original.allowance().holes
+
+        let hole_count = self.holes.0.len() + self.added_holes.0.len();
+        self.removed <= original.len() / 2 && hole_count <= original.allowance().holes
     }
 }

@@ -92,6 +92,8 @@ impl ChildListCache {
         let slot = &self.slots[self.position(parent)?];
         slot.unread_changes.store(0, Relaxed);
         slot.is_idle.store(false, Relaxed);
+
+        // Another reader may have claimed the slot, and not filled it yet.
         Some(slot.names.get()?.pieces(slot.changes.as_deref()))
     }
 
@@ -116,11 +118,16 @@ impl ChildListCache {
         {
             return;
         }
+
+        // The memory is reserved before the slot, because a slot that is claimed must be filled.
         let bytes = footprint(names.len(), count);
         let reserve = |used| Some(used + bytes).filter(|sum| *sum <= bytes_max);
         if self.bytes.fetch_update(Relaxed, Relaxed, reserve).is_err() {
             self.refusals.fetch_add(1, Relaxed);
-        } else if let Some(slot) = self.claim_slot(parent) {
+            return;
+        }
+
+        if let Some(slot) = self.claim_slot(parent) {
             slot.names.get_or_init(|| Box::new(Names::new(names, count, ids)));
         } else {
             self.bytes.fetch_sub(bytes, Relaxed);
@@ -144,6 +151,7 @@ impl ChildListCache {
                 Err(_) => {}
             }
         }
+
         self.refusals.fetch_add(1, Relaxed);
         None
     }
@@ -165,11 +173,13 @@ impl ChildListCache {
         if *self.refusals.get_mut() > 0 {
             self.evict_idle();
         }
+
         let Some(at) = self.position(parent) else { return };
         let Slot { names, changes, unread_changes, .. } = &mut self.slots[at];
         let names = names.get().expect("a reader fills the slot that it claims");
+
+        // After so many unread changes, the updates cost more than the one walk that they save.
         *unread_changes.get_mut() += 1;
-        // So many updates cost more than the one walk that they would save.
         let is_abandoned = *unread_changes.get_mut() > names.len() / 4;
         if is_abandoned || !record(names, changes.get_or_insert_default()) {
             self.drop_list(at);
@@ -184,10 +194,16 @@ impl ChildListCache {
         for _ in 0..steps {
             self.hand = (self.hand + 1) % SLOTS;
             let slot = &mut self.slots[self.hand];
-            if slot.names.get().is_some() && core::mem::replace(slot.is_idle.get_mut(), true) {
+            if slot.names.get().is_none() {
+                continue;
+            }
+
+            let was_idle = core::mem::replace(slot.is_idle.get_mut(), true);
+            if was_idle {
                 self.drop_list(self.hand);
                 evictions += 1;
             }
+
             if evictions == EVICTIONS_MAX {
                 return;
             }

@@ -213,12 +213,14 @@ impl Chunk {
     ) {
         debug_assert_eq!(self.offsets[slot], FREE, "the slot is free");
         self.offsets[slot] = to_offset(self.heap.len());
+
         let bytes = record::len(content.name.as_bytes(), content.data, &content.stat);
         let free = self.free_slots().count();
         let spare = if ahead >= free { SPARE_BYTES } else { 0 };
         if self.heap.len() + bytes + spare > self.heap.capacity() {
             self.reserve(bytes * (1 + ahead.min(free)) + spare);
         }
+
         pack(content, links, &mut self.large, &mut self.heap);
         if free == 0 {
             self.heap.shrink_to(size_class(self.heap.len() + SPARE_BYTES));
@@ -235,9 +237,11 @@ impl Chunk {
 
     /// Frees a slot.
     pub(crate) fn remove(&mut self, slot: usize) {
+        // Only the record knows its large entry, so that is freed first.
         self.free_large(slot);
         self.put(slot, &[]);
         self.offsets[slot] = FREE;
+
         if self.heap.is_empty() {
             *self = Chunk::new();
         }
@@ -253,6 +257,7 @@ impl Chunk {
             heap.extend_from_slice(&self.heap);
             retired.heaps.push(core::mem::replace(&mut self.heap, heap));
         }
+
         let values = self.large.iter_mut().flat_map(|large| &mut large.0).flatten();
         for value in values.filter(|value| value.len() < OWN_PAGES_BYTES) {
             retired.bytes += value.len();
@@ -265,6 +270,8 @@ impl Chunk {
         if record::overwrite_stat(self.record_mut(slot), stat) {
             return;
         }
+
+        // The stat has another layout now, so the record is packed again.
         let old = self.node(slot).record;
         let mut packed = Vec::with_capacity(old.0.len() + 60);
         match old.overflow() {
@@ -289,16 +296,32 @@ impl Chunk {
         if record::overwrite(record, data, stat) {
             return;
         }
+
         if let Some((old, new)) = self.large_data_mut(slot).zip(data)
             && old.len() == new.len()
         {
             old.copy_from_slice(new);
-            return self.set_stat(slot, stat);
+            self.set_stat(slot, stat);
+            return;
         }
+
+        self.repack(slot, data, stat, digest_prefix);
+    }
+
+    /// Replaces data and stat with a new record, which may have another size.
+    fn repack(
+        &mut self,
+        slot: usize,
+        data: Option<&[u8]>,
+        stat: &StatPersisted,
+        digest_prefix: u32,
+    ) {
         let node = self.node(slot);
         let links = node.links();
         let acl = node.acl();
         let name = node.name().to_owned();
+
+        // A long name is part of the large entry, so that is freed only after the name is copied.
         self.free_large(slot);
         let content = Content { name: &name, data, stat: *stat, acl, digest_prefix };
         let mut packed = Vec::with_capacity(record::RECORD_MAX);
@@ -338,6 +361,7 @@ impl Chunk {
         let offset = usize::from(self.offsets[slot]);
         let end = self.heap.len();
         let tail = offset + old;
+
         if record.len() > old {
             self.reserve(record.len() - old);
             self.heap.resize(end + record.len() - old, 0);
@@ -345,6 +369,7 @@ impl Chunk {
         self.heap.copy_within(tail..end, offset + record.len());
         self.heap.truncate(end - old + record.len());
         self.heap[offset..offset + record.len()].copy_from_slice(record);
+
         if record.len() != old {
             for other in &mut self.offsets {
                 if *other != FREE && usize::from(*other) > offset {
@@ -380,12 +405,15 @@ fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out
     let name = name.as_bytes();
     let head = Header { links, acl: *acl, digest_prefix: *digest_prefix };
     if record::is_small(name, *data) {
-        return record::put_small(&head, name, *data, stat, out);
+        record::put_small(&head, name, *data, stat, out);
+        return;
     }
+
     let (inline_name, long_name) = record::split_name(name);
     let value = data.unwrap_or_default();
     let bytes =
         if long_name.is_empty() { value.into() } else { [long_name, value].concat().into() };
+
     let overflow = OverflowRef {
         index: large.get_or_insert_default().insert(bytes),
         name_len: u32::try_from(long_name.len()).expect("names are shorter than a frame"),

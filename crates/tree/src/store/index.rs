@@ -60,7 +60,8 @@ impl IndexBuilder {
             let ids = || same_hash.iter().map(|entry| entry.id);
             ids().find(|id| ids().any(|other| other < *id && is_duplicate(other, *id)))
         };
-        let shard = |mut entries: Vec<Entry>| {
+
+        let build_shard = |mut entries: Vec<Entry>| {
             entries.sort_unstable_by_key(|entry| entry.hash);
             let mut same_hash = entries.chunk_by(|one, other| one.hash == other.hash);
             match same_hash.find_map(duplicate) {
@@ -68,7 +69,8 @@ impl IndexBuilder {
                 None => Ok(Shard::from_sorted(entries.len() + entries.len() / 2, entries.iter())),
             }
         };
-        self.0.into_iter().map(shard).collect::<Result<_, _>>().map(Index)
+
+        self.0.into_iter().map(build_shard).collect::<Result<_, _>>().map(Index)
     }
 }
 
@@ -138,23 +140,29 @@ impl Shard {
             *self = Shard::from_sorted((self.buckets + self.buckets / 2).max(4), taken);
         }
         self.len += 1;
+
         let home = self.home(entry.hash);
         let is_after = |at: &Entry| at.is_free() || at.hash > entry.hash;
         let slot = home + steps(&self.entries[home..], is_after);
         let free = slot + steps(&self.entries[slot..], Entry::is_free);
+
+        // A run never wraps around to the first slot, because that would break the order.
         if free == self.entries.len() {
             self.entries.reserve_exact(1);
             self.entries.push(Entry::FREE);
         }
+
         self.entries.copy_within(slot..free, slot + 1);
         self.entries[slot] = entry;
     }
 
-    fn from_sorted<'e>(places: usize, entries: impl Iterator<Item = &'e Entry>) -> Shard {
-        let mut shard = Shard { entries: Vec::new(), buckets: places, len: 0 };
+    fn from_sorted<'e>(buckets: usize, entries: impl Iterator<Item = &'e Entry>) -> Shard {
+        let mut shard = Shard { entries: Vec::new(), buckets, len: 0 };
+
         // Reserve overflow slots. A run of entries rarely extends past them.
-        shard.entries.reserve_exact(places + places / 32 + places.min(4));
-        shard.entries.resize(places, Entry::FREE);
+        shard.entries.reserve_exact(buckets + buckets / 32 + buckets.min(4));
+        shard.entries.resize(buckets, Entry::FREE);
+
         let mut next = 0;
         for entry in entries {
             let slot = shard.home(entry.hash).max(next);
@@ -170,10 +178,13 @@ impl Shard {
 
     fn remove(&mut self, hash: u32, id: NodeId) {
         let slot = self.position(hash, |at| at == id).expect("every live node is in the index");
+
         // Backward-shift deletion: move up the following entries that are not in their home slot.
+        // A probe ends at a free slot, so it would miss them after a gap.
         let rest = self.entries[slot + 1..].iter().zip(slot + 1..);
         let moved = rest.take_while(|(at, slot)| !at.is_free() && self.home(at.hash) < *slot);
         let end = slot + 1 + moved.count();
+
         self.entries.copy_within(slot + 1..end, slot);
         self.entries[end - 1] = Entry::FREE;
         self.len -= 1;

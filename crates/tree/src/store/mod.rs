@@ -84,8 +84,9 @@ pub(crate) struct Store {
     index: Index,
     hasher: FixedState,
     len: usize,
-    /// The last result of [`Store::find_parent`].
-    parent: (String, NodeId),
+    /// The last result of [`Store::find_parent`], and its path.
+    cached_parent: NodeId,
+    cached_parent_path: String,
     /// The encoded child lists of large parents.
     pub(crate) child_lists: ChildListCache,
     /// The pre-images of each open view. Usually empty.
@@ -101,12 +102,15 @@ impl Store {
             index: Index::new(),
             hasher: FixedState::with_seed(hash_seed),
             len: 1,
-            parent: (String::new(), NodeId::ROOT),
+            cached_parent: NodeId::ROOT,
+            cached_parent_path: String::new(),
             child_lists: ChildListCache::default(),
             pre_images: Vec::new(),
             next_view: ViewId(0),
         };
+
         let Placement { id, ahead, .. } = store.chunks.place(NodeId::NONE, Links::NONE);
+        debug_assert_eq!(id, NodeId::ROOT, "the root gets the first slot");
         store.chunk_mut(id).insert(id.slot(), root, Links::NONE, ahead);
         store
     }
@@ -130,6 +134,7 @@ impl Store {
     pub(crate) fn begin_view(&mut self) -> ViewId {
         let view = self.next_view;
         self.next_view = ViewId(view.0 + 1);
+
         let seed = self.hasher.hash_one(view.0);
         self.pre_images.push(PreImages::new(view, self.chunks.len() * CHUNK, seed));
         view
@@ -157,11 +162,12 @@ impl Store {
 
     /// The next node in a preorder traversal of the subtree at `top`.
     pub(crate) fn next_preorder(&self, id: NodeId, top: NodeId) -> Option<NodeId> {
-        let mut at = id;
-        let child = self.node(at).links().first_child;
+        let child = self.node(id).links().first_child;
         if child != NodeId::NONE {
             return Some(child);
         }
+
+        let mut at = id;
         while at != top {
             let links = self.node(at).links();
             if links.next != NodeId::NONE {
@@ -199,7 +205,10 @@ impl Store {
     fn chunk_mut(&mut self, id: NodeId) -> &mut Chunk {
         let chunk = &mut self.chunks[id.chunk()];
         mutant!(SnapshotHasLaterWrites, return chunk);
-        self.pre_images.iter_mut().for_each(|pre_images| pre_images.save(id, chunk, id.slot()));
+
+        for pre_images in &mut self.pre_images {
+            pre_images.save(id, chunk, id.slot());
+        }
         chunk
     }
 
@@ -236,11 +245,11 @@ impl Store {
 
     /// Like `find`, but caches the result: consecutive creates usually have the same parent.
     pub(crate) fn find_parent(&mut self, path: &str) -> Option<NodeId> {
-        if self.parent.0 != path {
-            self.parent.1 = self.find(path)?;
-            path.clone_into(&mut self.parent.0);
+        if self.cached_parent_path != path {
+            self.cached_parent = self.find(path)?;
+            path.clone_into(&mut self.cached_parent_path);
         }
-        Some(self.parent.1)
+        Some(self.cached_parent)
     }
 
     /// Looks up `path`, and keeps its hash for a later insertion.
@@ -248,6 +257,7 @@ impl Store {
         if matches!(path, "" | "/") {
             return PathLookup { hash: 0, node: Some(NodeId::ROOT) };
         }
+
         let hash = self.hash(path);
         PathLookup { hash, node: self.index.find(hash, |id| self.is_at(id, path)) }
     }
@@ -262,8 +272,11 @@ impl Store {
             let Some(above) = above.and_then(|above| above.strip_suffix(b"/")) else {
                 return false;
             };
-            (rest, id) = (above, record.links().parent);
+
+            rest = above;
+            id = record.links().parent;
         }
+
         rest.is_empty()
     }
 
@@ -276,6 +289,7 @@ impl Store {
             names.push(node.name());
             at = node.links().parent;
         }
+
         if names.is_empty() {
             return "/".into();
         }
@@ -288,6 +302,7 @@ impl Store {
     pub(crate) fn insert(&mut self, parent: NodeId, content: &Content<'_>) -> NodeId {
         let above = self.links(parent);
         let Placement { id, next, ahead } = self.chunks.place(parent, above);
+
         let mut prev = NodeId::NONE;
         if next != NodeId::NONE {
             self.relink(next, |links| prev = core::mem::replace(&mut links.prev, id));
@@ -295,9 +310,11 @@ impl Store {
         if prev != NodeId::NONE {
             self.relink(prev, |links| links.next = id);
         }
+
         let links = Links { parent, next, prev, ..Links::NONE };
         self.chunk_mut(id).insert(id.slot(), content, links, ahead);
         self.child_lists.record_insertion(parent, id, content.name.as_bytes());
+
         self.relink(parent, |above| {
             above.children += 1;
             if prev == NodeId::NONE {
@@ -316,44 +333,56 @@ impl Store {
 
     /// Adds the node to a builder. It can be found by `path` once the [index is
     /// built](Store::build_index).
-    pub(crate) fn add_to_builder(&self, id: NodeId, path: &str, pile: &mut IndexBuilder) {
-        pile.add(self.hash(path), id);
+    pub(crate) fn add_to_builder(&self, id: NodeId, path: &str, builder: &mut IndexBuilder) {
+        builder.add(self.hash(path), id);
     }
 
     /// Replaces the index with one from a builder that holds all nodes. Fails with a duplicate
     /// path.
-    pub(crate) fn build_index(&mut self, pile: IndexBuilder) -> Result<(), String> {
+    pub(crate) fn build_index(&mut self, builder: IndexBuilder) -> Result<(), String> {
         let name = |id| (self.node(id).links().parent, self.node(id).name_bytes());
-        let index = pile.build(|one, other| name(one) == name(other));
+        let index = builder.build(|one, other| name(one) == name(other));
         self.index = index.map_err(|duplicate| self.path(duplicate))?;
         Ok(())
     }
 
     /// Removes the childless node at `path`.
     pub(crate) fn remove(&mut self, id: NodeId, path: &str) {
+        debug_assert_eq!(self.links(id).children, 0, "children are removed before their parent");
         self.index.remove(self.hash(path), id);
-        if self.parent.1 == id {
-            self.parent = (String::new(), NodeId::ROOT);
+
+        // The slot will be reused, and the cache would then return another node for this path.
+        if self.cached_parent == id {
+            self.cached_parent = NodeId::ROOT;
+            self.cached_parent_path = String::new();
         }
+
+        // Only the parent's cached list changes. The node has no children, and so no list.
         let node = self.chunks[id.chunk()].node(id.slot());
         let links = node.links();
-        // The node itself has no children, and so no cached list.
         self.child_lists.record_removal(links.parent, id, node.name_bytes());
+
         self.chunk_mut(id).remove(id.slot());
+        self.unlink(id, links);
+        self.chunks.release(id);
+        self.len -= 1;
+    }
+
+    /// Takes a node that had these links out of its parent's list of children.
+    fn unlink(&mut self, id: NodeId, links: Links) {
         if links.prev != NodeId::NONE {
             self.relink(links.prev, |before| before.next = links.next);
         }
         if links.next != NodeId::NONE {
             self.relink(links.next, |following| following.prev = links.prev);
         }
+
         self.relink(links.parent, |above| {
             above.children -= 1;
             if above.first_child == id {
                 above.first_child = links.next;
             }
         });
-        self.chunks.release(id);
-        self.len -= 1;
     }
 
     /// A node and its descendants, in preorder.
@@ -377,17 +406,21 @@ impl Store {
     fn children(&self, id: NodeId) -> impl Iterator<Item = (NodeId, Record<'_>)> {
         let links = self.links(id);
         self.prefetch_chunks(id, links.children);
+
         let mut next = links.first_child;
-        let mut current = (0, &self.chunks[0]);
+        let mut chunk_number = 0;
+        let mut chunk = &self.chunks[0];
         core::iter::from_fn(move || {
             let child = Some(next).filter(|id| *id != NodeId::NONE)?;
-            if current.0 != child.chunk() {
-                current = (child.chunk(), &self.chunks[child.chunk()]);
+            if chunk_number != child.chunk() {
+                chunk_number = child.chunk();
+                chunk = &self.chunks[chunk_number];
                 if self.chunks.is_owned(child) {
-                    current.1.prefetch_names();
+                    chunk.prefetch_names();
                 }
             }
-            let record = Record(current.1.heap_from(child.slot()));
+
+            let record = Record(chunk.heap_from(child.slot()));
             next = record.links().next;
             Some((child, record))
         })

@@ -70,6 +70,9 @@ impl PreImages {
     /// Sets the slot's bit. Returns false if the view needed nothing from the slot anymore.
     fn settle(&self, id: NodeId) -> bool {
         let Some(word) = self.settled.get(id.0 as usize / 64) else { return false };
+
+        // A load and a store suffice, because the tree's lock lets only one thread set bits at a
+        // time.
         let bits = word.load(Relaxed);
         let mask = 1 << (id.0 % 64);
         word.store(bits | mask, Relaxed);
@@ -90,11 +93,17 @@ impl PreImages {
 
     /// Records the view's only visit of a node. Returns its pre-image, if it has changed.
     pub(crate) fn visit(&self, id: NodeId) -> Option<&PreImage> {
-        (!self.settle(id)).then(|| self.saved.get(&id).expect("a node is saved before it changes"))
+        let is_unchanged = self.settle(id);
+        if is_unchanged {
+            return None;
+        }
+        Some(self.saved.get(&id).expect("a node is saved before it changes"))
     }
 
     /// Takes out the pre-image of a visited node.
     pub(crate) fn release(&mut self, id: NodeId) -> Option<PreImage> {
-        self.saved.remove(&id).inspect(|pre_image| self.bytes -= pre_image.bytes())
+        let pre_image = self.saved.remove(&id)?;
+        self.bytes -= pre_image.bytes();
+        Some(pre_image)
     }
 }

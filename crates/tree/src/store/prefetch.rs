@@ -28,15 +28,18 @@ impl Store {
         let mut hashes = [0; PREFETCH_MAX];
         let hashes = fill_from(&mut hashes, paths.iter().map(|path| self.hash_bytes(path)));
         black_box(hashes.iter().fold(0, |all, hash| all ^ self.index.prefetch(*hash)));
+
         let mut ids = [NodeId::ROOT; PREFETCH_MAX];
-        let mut records = [&[][..]; PREFETCH_MAX];
         let found = hashes.iter().filter_map(|hash| self.index.find(*hash, |_| true));
         let mut level = fill_from(&mut ids, found);
+
         // A lookup compares names up to the root. For ancestors the first two cache lines suffice,
         // and the topmost ones are already cached.
+        let mut records = [&[][..]; PREFETCH_MAX];
         for lines in [RECORD_LINES, 2, 2] {
             let records = fill_from(&mut records, level.iter().map(|id| self.heap_from(*id)));
             touch(records, lines);
+
             let parents = records.iter().map(|bytes| Record(bytes).links().parent);
             level = fill_from(&mut ids, parents.filter(|id| *id != NodeId::ROOT));
             if level.iter().all(|id| *id == level[0]) {
@@ -57,11 +60,13 @@ impl Store {
         if !PREFETCHED_CHILDREN.contains(&children) {
             return;
         }
+
         let mut owned = self.chunks.owned_by(parent);
         let mut chunks = [&self.chunks[0]; PREFETCH_MAX];
         let mut heaps = [&[][..]; PREFETCH_MAX];
         while let batch @ [_, ..] = fill_from(&mut chunks, &mut owned) {
             let heaps = fill_from(&mut heaps, batch.iter().map(|chunk| chunk.heap()));
+
             // A heap may end in another page.
             let ends = heaps.iter().map(|it| it.first().unwrap_or(&0) ^ it.last().unwrap_or(&0));
             black_box(ends.fold(0, |all, byte| all ^ byte));
@@ -74,20 +79,25 @@ impl Store {
         if !self.chunks.is_owned(id) {
             return;
         }
+
         let chunk = &self.chunks[id.chunk()];
         chunk.prefetch_nodes();
+
         let is_node = |id: &NodeId| *id != NodeId::NONE;
         let mut ids = [NodeId::ROOT; PREFETCH_MAX];
-        let mut records = [&[][..]; PREFETCH_MAX];
         let children =
             chunk.used_slots().map(|slot| Record(chunk.heap_from(slot)).links().first_child);
         let mut level = fill_from(&mut ids, children.filter(is_node));
+
+        let mut records = [&[][..]; PREFETCH_MAX];
         for _ in 0..2 * CHUNK {
             if level.len() < 2 {
                 return;
             }
+
             let records = fill_from(&mut records, level.iter().map(|id| self.heap_from(*id)));
             touch(records, RECORD_LINES);
+
             let links = records.iter().map(|bytes| Record(bytes).links());
             let linked = links.flat_map(|links| [links.first_child, links.next]);
             level = fill_from(&mut ids, linked.filter(is_node));

@@ -157,13 +157,16 @@ fn put(
 ) {
     let flags = flags | stat_flags(stat);
     let len = u16::try_from(NAME_AT + name.len() + stat_len(flags) + tail.len());
+
     out.extend_from_slice(&len.expect("a record is shorter than 64 KiB").to_le_bytes());
     out.extend_from_slice(&header.links.pack());
     out.extend_from_slice(&header.acl.0.to_le_bytes());
     out.extend_from_slice(&header.digest_prefix.to_le_bytes());
+
     let name_len = u8::try_from(name.len()).expect("an inline name fits in 255 bytes");
     out.extend_from_slice(&[flags, name_len]);
     out.extend_from_slice(name);
+
     pack(stat, |field| out.extend_from_slice(field));
     out.extend_from_slice(tail);
 }
@@ -188,28 +191,34 @@ pub(crate) fn overwrite_digest_prefix(record: &mut [u8], digest_prefix: u32) {
 /// Overwrites the stat in place if the new one has the same layout. Returns whether it did.
 #[must_use]
 pub(crate) fn overwrite_stat(record: &mut [u8], stat: &StatPersisted) -> bool {
-    let same = record[FLAGS_AT] & STAT == stat_flags(stat);
-    if same {
-        let at = Record(record).stat_at();
-        let mut rest = &mut record[at..];
-        pack(stat, |field| {
-            let place = rest.split_off_mut(..field.len());
-            place.expect("a record is as long as its flags say").copy_from_slice(field);
-        });
+    if record[FLAGS_AT] & STAT != stat_flags(stat) {
+        return false;
     }
-    same
+
+    let at = Record(record).stat_at();
+    let mut rest = &mut record[at..];
+    pack(stat, |field| {
+        let place = rest.split_off_mut(..field.len());
+        place.expect("a record is as long as its flags say").copy_from_slice(field);
+    });
+    true
 }
 
 /// Overwrites stat and inline data in place if both keep their size. Returns whether it did.
 #[must_use]
 pub(crate) fn overwrite(record: &mut [u8], data: Option<&[u8]>, stat: &StatPersisted) -> bool {
-    let new = data.unwrap_or_default();
     let old = Record(record);
-    let inline = if old.overflow().is_none() { old.data() } else { return false };
-    let same = inline.map(<[u8]>::len) == data.map(<[u8]>::len);
-    if !same || !overwrite_stat(record, stat) {
+    if old.overflow().is_some() {
         return false;
     }
+
+    // Null and empty data count as different sizes, because their flags differ.
+    let is_same_size = old.data().map(<[u8]>::len) == data.map(<[u8]>::len);
+    if !is_same_size || !overwrite_stat(record, stat) {
+        return false;
+    }
+
+    let new = data.unwrap_or_default();
     let at = record.len() - new.len();
     record[at..].copy_from_slice(new);
     true
@@ -279,9 +288,10 @@ impl<'a> Record<'a> {
     pub(crate) fn stat(self) -> StatPersisted {
         let flags = self.flags();
         let mut rest = &self.0[self.stat_at()..];
-        let mut long = |present: u8, otherwise: i64| match flags & present == present {
-            true => i64::from_le_bytes(take(&mut rest)),
-            false => otherwise,
+
+        // Each call consumes its field, so the calls must keep the order of `pack`.
+        let mut long = |present: u8, otherwise: i64| {
+            if flags & present == present { i64::from_le_bytes(take(&mut rest)) } else { otherwise }
         };
         let czxid = long(0, 0);
         let ctime = long(0, 0);
@@ -289,10 +299,9 @@ impl<'a> Record<'a> {
         let mtime = long(CHANGED, ctime);
         let pzxid = long(PARENT, czxid);
         let ephemeral_owner = long(OWNED, 0);
-        let mut count = || match flags & VERSIONED == VERSIONED {
-            true => i32::from_le_bytes(take(&mut rest)),
-            false => 0,
-        };
+
+        let is_versioned = flags & VERSIONED != 0;
+        let mut count = || if is_versioned { i32::from_le_bytes(take(&mut rest)) } else { 0 };
         StatPersisted {
             czxid: Zxid(czxid),
             mzxid: Zxid(mzxid),
@@ -338,6 +347,7 @@ fn pack(stat: &StatPersisted, mut put: impl FnMut(&[u8])) {
     let flags = stat_flags(stat);
     put(&stat.czxid.0.to_le_bytes());
     put(&stat.ctime.to_le_bytes());
+
     if flags & CHANGED != 0 {
         put(&stat.mzxid.0.to_le_bytes());
         put(&stat.mtime.to_le_bytes());

@@ -95,6 +95,19 @@ impl<'t, 'a> Creation<'t, 'a> {
             plain: false,
         }
     }
+
+    /// The stat with which the transaction creates the node.
+    fn stat(&self, header: &TxnHeader) -> StatPersisted {
+        StatPersisted {
+            czxid: header.zxid,
+            mzxid: header.zxid,
+            pzxid: header.zxid,
+            ctime: header.time_ms,
+            mtime: header.time_ms,
+            ephemeral_owner: self.owner.write(),
+            ..StatPersisted::default()
+        }
+    }
 }
 
 /// The result of a transaction, from which the reply is built.
@@ -169,6 +182,7 @@ impl Tree {
         let no_hints = &mut Hints::default();
         let hints = overlay.map_or(no_hints, |overlay| &mut overlay.hints);
         let outcome = self.apply_one(header, txn, hints, on_change);
+
         self.advance_zxid(header.zxid);
         self.log_digest(header.zxid);
         outcome
@@ -181,13 +195,18 @@ impl Tree {
         let zxid = entry.header.zxid;
         self.apply_one(&entry.header, &entry.txn, &mut Hints::default(), &mut |_| {});
         self.advance_zxid(zxid);
-        let expected = entry.digest.map(|digest| digest.tree_digest.cast_unsigned());
-        match expected.filter(|it| *it == self.digest || self.has_portable_digest()) {
-            Some(expected) if !self.options.digest_disabled && expected != self.digest => {
-                return Replayed::DigestMismatch { expected, actual: self.digest };
-            }
-            Some(_) => self.log_digest(zxid),
-            None => {}
+
+        let Some(logged) = entry.digest else { return Replayed::Applied };
+        let expected = logged.tree_digest.cast_unsigned();
+        if expected == self.digest {
+            self.log_digest(zxid);
+            return Replayed::Applied;
+        }
+
+        // Java may have hashed a path in another charset. A difference then proves nothing (C-222).
+        let is_comparable = self.has_portable_digest() && !self.options.digest_disabled;
+        if is_comparable {
+            return Replayed::DigestMismatch { expected, actual: self.digest };
         }
         Replayed::Applied
     }
@@ -200,8 +219,11 @@ impl Tree {
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let zxid = header.zxid;
+
+        // The operations of a multi share a zxid. One without a hint must not take the next one's.
         let has_hint = !matches!(txn, Txn::Multi(_) | Txn::Check(_) | Txn::SetAcl(_));
         let hint = if has_hint { hints.take(zxid, &self.store) } else { None };
+
         match txn {
             Txn::Create(create) => {
                 self.create(header, &Creation::node(create, header.session, true), hint, on_change)
@@ -257,12 +279,13 @@ impl Tree {
         hint: Option<Hint>,
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
-        let path = creation.path;
         // Java logs a create with an out-of-range TTL and then fails on it at every start (C-004).
         // Such a node is unusable, so it is not created.
         if matches!(creation.owner, Owner::Ttl(ttl_ms) if !(1..=TTL_MS_MAX).contains(&ttl_ms)) {
             return Outcome::error(ErrorCode::BadArguments);
         }
+
+        let Creation { path, data, parent_cversion, .. } = *creation;
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::NodeExists);
         };
@@ -270,46 +293,37 @@ impl Tree {
         else {
             return Outcome::error(ErrorCode::NoNode);
         };
+
         // The node can exist only if a fuzzy snapshot contained it. Restore its ACL and, as in
         // Java, for a plain create (type 1) the parent's stat.
         let lookup = self.store.lookup(path);
         if let Some(id) = lookup.node {
             self.replace_acl(id, creation.acl);
             if creation.plain {
-                self.update_parent_on_create(
-                    parent_id,
-                    parent,
-                    creation.parent_cversion,
-                    header.zxid,
-                );
+                self.update_parent_on_create(parent_id, parent, parent_cversion, header.zxid);
             }
             return Outcome::error(ErrorCode::NodeExists);
         }
-        self.update_parent_on_create(parent_id, parent, creation.parent_cversion, header.zxid);
-        let stat = StatPersisted {
-            czxid: header.zxid,
-            mzxid: header.zxid,
-            pzxid: header.zxid,
-            ctime: header.time_ms,
-            mtime: header.time_ms,
-            ephemeral_owner: creation.owner.write(),
-            ..StatPersisted::default()
-        };
+
+        self.update_parent_on_create(parent_id, parent, parent_cversion, header.zxid);
+
+        let stat = creation.stat(header);
         let acl = self.acls.acquire(creation.acl);
-        let data = creation.data;
-        let prefix = hint.map_or_else(|| self.digest_prefix(path, data), |it| it.digest_prefix);
+        let prefix = hint.map_or_else(|| self.digest_prefix(path, data), |hint| hint.digest_prefix);
         let digest = self.digest_of(path, prefix, &stat);
         let new_node = NewNode { path, name, data, acl, stat, digest };
         let id = self.insert_node(parent_id, lookup, &new_node);
+
         // Read the stat first: the quota update overwrites a new stats node at once.
         let stat = self.node_ref(id).stat();
-        self.quota_after_create(parent, name, path, creation.data);
+        self.quota_after_create(parent, name, path, data);
+
         on_change(Change {
             kind: ChangeKind::Created,
             path,
             acl: self.acl_of(id),
             parent_acl: self.acl_of(parent_id),
-            data_bytes: creation.data.map_or(0, <[u8]>::len),
+            data_bytes: data.map_or(0, <[u8]>::len),
             node: id,
             parent: parent_id,
             store: &self.store,
@@ -320,7 +334,9 @@ impl Tree {
     fn update_parent_on_create(&mut self, parent: NodeId, path: &str, cversion: i32, zxid: Zxid) {
         self.update_stat(parent, path, |stat| {
             let cversion = if cversion == -1 { stat.cversion.wrapping_add(1) } else { cversion };
-            // As in Java, the counter stays at 2147483647 (C-223).
+
+            // A fuzzy snapshot may have a later counter, which must not go back. As in Java, the
+            // counter also stays at 2147483647 (C-223).
             if cversion > stat.cversion {
                 stat.cversion = cversion;
                 stat.pzxid = zxid;
@@ -338,20 +354,27 @@ impl Tree {
         let Some((parent, name)) = wire::path::split(path) else {
             return Outcome::error(ErrorCode::BadArguments);
         };
+
         let found = self.hinted(hint, path).or_else(|| self.store.find(path));
         let linked = found.map(|id| self.store.node(id).links().parent);
-        // A fuzzy snapshot can lack the node and still have its parent's older stat.
+
+        // A fuzzy snapshot can lack the node and still have its parent's older stat. It can also
+        // have a later `pzxid`, which must not go back.
         let Some(parent_id) = linked.or_else(|| self.store.find(parent)) else {
             return Outcome::error(ErrorCode::NoNode);
         };
         self.update_stat(parent_id, parent, |stat| stat.pzxid = stat.pzxid.max(zxid));
+
         let Some(id) = found else {
             return Outcome::error(ErrorCode::NoNode);
         };
         self.delete_descendants(id);
+
+        // The watchers are checked against this ACL, and the table may free it with the node.
         let acl = self.acl_of(id).clone();
         let data_len = self.remove_node(id, path);
         self.quota_after_delete(parent, name, path, data_len);
+
         on_change(Change {
             kind: ChangeKind::Deleted,
             path,
@@ -375,6 +398,8 @@ impl Tree {
             descendants.push(id);
             at = id;
         }
+
+        // Reversed preorder removes each node before its parent.
         for id in descendants.into_iter().rev() {
             let path = self.store.path(id);
             let data_len = self.remove_node(id, &path);
@@ -392,16 +417,18 @@ impl Tree {
         let Some(id) = self.hinted(hint, &set.path).or_else(|| self.store.find(&set.path)) else {
             return Outcome::error(ErrorCode::NoNode);
         };
+
         let prefix =
-            hint.map_or_else(|| self.digest_prefix(&set.path, set.data), |it| it.digest_prefix);
-        let before = self.update_hashed_data(id, &set.path, set.data, prefix, |stat| {
+            hint.map_or_else(|| self.digest_prefix(&set.path, set.data), |hint| hint.digest_prefix);
+        let old_len = self.update_hashed_data(id, &set.path, set.data, prefix, |stat| {
             stat.version = set.version;
             stat.mzxid = header.zxid;
             stat.mtime = header.time_ms;
         });
-        self.count_usage(&set.path, set.data.map_or(0, length) - signed(before), 0);
+        self.count_usage(&set.path, set.data.map_or(0, length) - signed(old_len), 0);
+
         let node = self.node_ref(id);
-        let parent = Some(node.parent()).filter(|parent| *parent != NodeId::NONE).unwrap_or(id);
+        let parent = if id == NodeId::ROOT { id } else { node.parent() };
         on_change(Change {
             kind: ChangeKind::DataChanged,
             path: &set.path,
@@ -426,6 +453,7 @@ impl Tree {
             op: OpCode::Reconfig.code(),
         };
         let set = SetDataTxn { path: CONFIG.into(), data: Some(list.as_bytes()), version: -1 };
+
         self.add_config_node();
         let _ = self.set_data(&header, &set, None, &mut |_| {});
     }
@@ -434,6 +462,7 @@ impl Tree {
         let Some(id) = self.store.find(&set.path) else {
             return Outcome::error(ErrorCode::NoNode);
         };
+
         self.replace_acl(id, set.acl.as_deref());
         self.update_stat(id, &set.path, |stat| stat.aversion = set.version);
         Outcome::Set(self.node_ref(id).stat())
@@ -456,8 +485,9 @@ impl Tree {
         for path in listed {
             self.delete(zxid, path, None, on_change);
         }
+
         // Delete the ephemerals that the transaction does not list. That is all of them if it
-        // carries no paths.
+        // carries no paths. Slots differ between servers, so only sorting gives all the same order.
         let mut rest: Vec<String> = self.ephemerals(session).collect();
         rest.sort_unstable();
         for path in rest {
@@ -473,18 +503,21 @@ impl Tree {
         on_change: &mut dyn FnMut(Change<'_>),
     ) -> Outcome<'a> {
         let limits = self.options.limits;
-        let error = OpCode::Error.code();
+
         // In a failed multi only the error records are decoded. The other operations never ran, and
         // their records may be undecodable.
-        if parts.iter().any(|part| part.op == error) {
+        if parts.iter().any(|part| part.op == OpCode::Error.code()) {
             return Outcome::Multi(failed_parts(parts, limits));
         }
+
         let mut outcomes = Vec::with_capacity(parts.len());
         for (index, part) in parts.iter().enumerate() {
+            // With hints, `Hints::take` prefetches the nodes, and needs no lookup by path.
             if index % PREFETCH_MAX == 0 && !hints.covers(header.zxid) {
                 let next = parts[index..].iter().take(PREFETCH_MAX).filter_map(|part| part.data);
                 self.prefetch(next.filter_map(wire::path::leading));
             }
+
             let header = TxnHeader { op: part.op, ..*header };
             outcomes.push(match part.txn(limits) {
                 Ok(txn) => self.apply_one(&header, &txn, hints, on_change),
@@ -495,6 +528,7 @@ impl Tree {
                 }
             });
         }
+
         Outcome::Multi(outcomes)
     }
 
@@ -510,6 +544,7 @@ impl Tree {
                 _ => {}
             }
         }
+
         self.count_usage(path, data.map_or(0, length), 1);
     }
 
@@ -529,12 +564,14 @@ impl Tree {
         let Some(id) = self.store.find(&stats) else {
             return;
         };
+
         let used = quota::Limits::parse(self.store.node(id).data().unwrap_or_default());
         let used = used.plus(count, bytes);
         self.update_data(id, &stats, Some(used.to_string().as_bytes()), |_| {});
     }
 }
 
+/// The results of a failed multi. The operations before the failure report 0.
 fn failed_parts(parts: &[SubTxn<'_>], limits: wire::Limits) -> Vec<Outcome<'static>> {
     let mut failed = false;
     let code_of = |part: &SubTxn<'_>| {
@@ -550,5 +587,6 @@ fn failed_parts(parts: &[SubTxn<'_>], limits: wire::Limits) -> Vec<Outcome<'stat
             0
         }
     };
+
     parts.iter().map(code_of).map(Outcome::Failed).collect()
 }

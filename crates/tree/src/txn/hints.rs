@@ -43,10 +43,12 @@ impl Hints {
         if !self.covers(zxid) {
             return None;
         }
+
         if self.prefetched == 0 {
             self.prefetched = self.queue.len().min(PREFETCH_MAX);
-            store.prefetch_nodes(self.queue.range(..self.prefetched).filter_map(|it| it.node));
+            store.prefetch_nodes(self.queue.range(..self.prefetched).filter_map(|hint| hint.node));
         }
+
         self.prefetched -= 1;
         self.queue.pop_front()
     }

@@ -40,12 +40,22 @@ impl Removals {
     /// The budget of a request. It leaves room in the log entry for all other records.
     pub(super) fn new(rules: &Rules, parts: &[WriteRequest<'_>]) -> Removals {
         let mut encoded = Vec::new();
-        parts.iter().for_each(|part| part.write(&mut encoded));
+        for part in parts {
+            part.write(&mut encoded);
+        }
+
         let bytes = match rules.entry_bytes_max {
             0 => usize::MAX,
             max => max.saturating_sub(encoded.len() + (parts.len() + 1) * OVERHEAD_BYTES),
         };
         Removals { descendants: REMOVED_DESCENDANTS_MAX, bytes, steps: STEPS_MAX, extra_records: 0 }
+    }
+
+    /// Adds a path to those that will be deleted, if its record fits in the log entry.
+    fn add_path(&mut self, path: String, paths: &mut Vec<String>) -> Result<(), ErrorCode> {
+        spend(&mut self.bytes, DELETE_BYTES + path.len())?;
+        paths.push(path);
+        Ok(())
     }
 }
 
@@ -66,6 +76,7 @@ impl Preparer<'_> {
         out: &mut Vec<u8>,
     ) -> Result<Txn<'a>, ErrorCode> {
         use ErrorCode::{BadArguments, BadVersion, NoAuth, NoNode, NodeExists, NotEmpty};
+
         match write {
             KeeperWrite::CheckNotExists(check) => match self.check(overlay, check) {
                 Ok(_) => return Err(NodeExists),
@@ -76,6 +87,7 @@ impl Preparer<'_> {
                 if CreateMode::from_code(create.flags).is_some_and(CreateMode::is_sequential) {
                     return Err(BadArguments);
                 }
+
                 match self.create(overlay, create) {
                     Err(NodeExists) => {}
                     // ClickHouse sends this for each ancestor, in place of `exists`.
@@ -101,6 +113,8 @@ impl Preparer<'_> {
                 prepared => return prepared,
             },
         }
+
+        // The reply is built from the records, so an operation without an effect needs one too.
         Ok(Txn::Check(CheckTxn { path: "/".into(), version: 0 }))
     }
 
@@ -114,14 +128,18 @@ impl Preparer<'_> {
         let data_length = i32::try_from(node.data_len).unwrap_or(i32::MAX);
         let stat =
             node.stat.shown(self.owner_of(&node).client_visible(), data_length, node.children);
-        let fields = |it: &Stat| {
-            let counts = [it.version, it.cversion, it.aversion, it.data_length, it.num_children];
-            [it.czxid.0, it.mzxid.0, it.pzxid.0, it.ctime, it.mtime, it.ephemeral_owner]
+
+        let fields = |stat: &Stat| {
+            let counts =
+                [stat.version, stat.cversion, stat.aversion, stat.data_length, stat.num_children];
+            [stat.czxid.0, stat.mzxid.0, stat.pzxid.0, stat.ctime, stat.mtime, stat.ephemeral_owner]
                 .into_iter()
                 .chain(counts.map(i64::from))
         };
+
         let is_equal = |(expected, actual)| expected == -1 || expected == actual;
-        fields(expected).zip(fields(&stat)).all(is_equal).then_some(()).ok_or(ErrorCode::BadVersion)
+        let is_match = fields(expected).zip(fields(&stat)).all(is_equal);
+        if is_match { Ok(()) } else { Err(ErrorCode::BadVersion) }
     }
 
     fn remove_recursive(
@@ -134,16 +152,20 @@ impl Preparer<'_> {
         validate(&remove.path)?;
         let parent = overlay.node(self.tree, deletable_parent_of(&remove.path)?)?;
         self.check_permission(Perms::DELETE, &parent.acl)?;
+
+        // A path sorts before its descendants, so the reverse order deletes children first.
         let mut paths = self.removable_paths(overlay, remove, removals)?;
         paths.sort_unstable();
         for path in paths.into_iter().rev() {
             let node = overlay.node(self.tree, &path).expect("the search has found the znode");
             assert_eq!(node.children, 0, "a znode is removed before its children");
+
             overlay.add_hint(self.context.zxid, node.id, 0);
             self.remove(overlay, &path, parent_of(&path)?, node);
             write_part(&Txn::Delete(DeleteTxn { path: path.into() }), out);
             removals.extra_records += 1;
         }
+
         Ok(())
     }
 
@@ -158,38 +180,55 @@ impl Preparer<'_> {
         let prefix = format!("{}/", remove.path);
         let mut paths = Vec::from([String::from(&*remove.path)]);
         let mut expected = 1;
-        // The size is judged first, so that the error does not depend on the order of the children.
         let mut visited = 0;
+
+        // The size is judged first, so that the error does not depend on the order of the children.
         let mut permission = Ok(());
         while let Some(path) = paths.get(visited).cloned() {
             let node = overlay.node(tree, &path)?;
             permission = permission.and_then(|()| self.check_permission(Perms::DELETE, &node.acl));
+
             let children = node.children.unsigned_abs() as usize;
             spend(&mut removals.descendants, children)?;
-            (visited, expected) = (visited + 1, expected + children);
+            visited += 1;
+            expected += children;
             if expected > remove.limit as usize {
                 return Err(ErrorCode::NotEmpty);
             }
-            let mut add = |paths: &mut Vec<String>, path: String| {
-                spend(&mut removals.bytes, DELETE_BYTES + path.len()).map(|()| paths.push(path))
-            };
-            for name in
-                tree.node(&path).filter(|_| children > 0).iter().flat_map(|it| it.children())
-            {
-                spend(&mut removals.steps, 1)?;
-                let child = format!("{path}/{name}");
-                if overlay.node(tree, &child).is_ok() {
-                    add(&mut paths, child)?;
-                }
+            if children > 0 {
+                self.add_applied_children(overlay, &path, removals, &mut paths)?;
             }
+
             if visited == paths.len() && visited < expected {
-                // The others are not applied yet, and the overlay has no lists of children.
+                // The missing znodes are not applied yet, and the overlay has no lists of children.
                 spend(&mut removals.steps, overlay.pending_changes())?;
                 let is_new = |path: &&str| path.starts_with(&prefix) && tree.node(path).is_none();
-                let mut created = overlay.surviving_paths().filter(is_new);
-                created.try_for_each(|path| add(&mut paths, path.into()))?;
+                for created in overlay.surviving_paths().filter(is_new) {
+                    removals.add_path(created.into(), &mut paths)?;
+                }
             }
         }
+
         permission.map(|()| paths)
+    }
+
+    /// Adds the children that are in the tree, and will exist after all pending transactions.
+    fn add_applied_children(
+        &self,
+        overlay: &Overlay,
+        parent: &str,
+        removals: &mut Removals,
+        paths: &mut Vec<String>,
+    ) -> Result<(), ErrorCode> {
+        let Some(node) = self.tree.node(parent) else { return Ok(()) };
+
+        for name in node.children() {
+            spend(&mut removals.steps, 1)?;
+            let child = format!("{parent}/{name}");
+            if overlay.node(self.tree, &child).is_ok() {
+                removals.add_path(child, paths)?;
+            }
+        }
+        Ok(())
     }
 }

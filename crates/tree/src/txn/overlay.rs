@@ -62,6 +62,11 @@ impl PendingNode {
 
 type Path = Arc<str>;
 
+/// The root is `/` as the target of a request, and empty as a parent. Both must find one change.
+fn canonical(path: &str) -> &str {
+    if path == "/" { "" } else { path }
+}
+
 /// The capacity in changes that an empty overlay keeps: about 1 MB.
 const RETAINED_CHANGES: usize = 8192;
 
@@ -106,7 +111,9 @@ struct PendingEphemerals(HashMap<SessionId, BTreeSet<Path>, FixedState>);
 impl PendingEphemerals {
     fn add(&mut self, tree: &Tree, change: &Change) {
         let owner = Owner::read(change.node.stat.ephemeral_owner, tree.options.types);
-        if let (Owner::Session(session), true) = (owner, change.node.exists) {
+        if change.node.exists
+            && let Owner::Session(session) = owner
+        {
             self.0.entry(session).or_default().insert(Path::from(&*change.path));
         }
     }
@@ -200,15 +207,20 @@ impl Overlay {
             let number = self.changes.first_number;
             self.changes.first_number = number.wrapping_add(1);
             self.changes.updates -= change.updates;
+
+            // If the path has a later change, the index refers to that one and must keep it.
             if let Ok(entry) = self.index.find_entry(change.hash, |last| *last == number) {
                 entry.remove();
                 self.created.remove(&change);
             }
         }
         self.hints.discard_upto(applied);
+
         let capacity = self.changes.queue.capacity().max(self.hints.queue.capacity());
         if self.changes.queue.is_empty() && capacity > RETAINED_CHANGES {
-            (self.changes.queue, self.index, self.hints) = Default::default();
+            self.changes.queue = VecDeque::new();
+            self.index = HashTable::new();
+            self.hints = Hints::default();
         }
     }
 
@@ -226,7 +238,7 @@ impl Overlay {
 
     /// The node at `path` after all pending transactions.
     pub(crate) fn node(&self, tree: &Tree, path: &str) -> Result<PendingNode, ErrorCode> {
-        let path = if path == "/" { "" } else { path };
+        let path = canonical(path);
         match self.last_change(path).map(|change| &change.node) {
             Some(node) if node.exists => Ok(node.clone()),
             Some(_) => Err(ErrorCode::NoNode),
@@ -240,24 +252,35 @@ impl Overlay {
     /// Records the state in which the transaction `zxid` leaves the node at `path`, and updates the
     /// digest.
     pub(crate) fn change(&mut self, tree: &Tree, path: &str, zxid: Zxid, node: PendingNode) {
-        let path = if path == "/" { "" } else { path };
+        let path = canonical(path);
         let in_digest = node.exists && tree.is_in_digest(path);
         let added =
             if in_digest { digest::contribution(node.digest_prefix, &node.stat) } else { 0 };
         self.digest = self.digest.wrapping_sub(node.digest_contribution).wrapping_add(added);
-        let node = PendingNode { zxid, digest_contribution: added, ..node };
-        self.changes.updates += 1;
+
+        self.record(tree, path, PendingNode { zxid, digest_contribution: added, ..node });
+    }
+
+    /// Makes `node` the last change of `path`.
+    #[inline]
+    fn record(&mut self, tree: &Tree, path: &str, node: PendingNode) {
         let changes = &mut self.changes;
+        changes.updates += 1;
+
         let hash = self.hasher.hash_one(path);
         let is_match = |number: &usize| *changes.get(*number).path == *path;
         let replaced = match self.index.entry(hash, is_match, |number| changes.get(*number).hash) {
             Entry::Occupied(mut entry) => {
                 let last = changes.get_mut(*entry.get());
                 self.created.remove(last);
-                if last.node.zxid == zxid {
-                    // A large multi often changes one parent for each of its operations.
-                    (last.node, last.updates) = (node, last.updates + 1);
-                    return self.created.add(tree, last);
+
+                // A large multi often changes one parent for each of its operations. The change of
+                // an earlier transaction is never overwritten, because a rollback returns to it.
+                if last.node.zxid == node.zxid {
+                    last.node = node;
+                    last.updates += 1;
+                    self.created.add(tree, last);
+                    return;
                 }
                 Some(core::mem::replace(entry.get_mut(), changes.next_number()))
             }
@@ -266,6 +289,7 @@ impl Overlay {
                 None
             }
         };
+
         let change = Change { path: path.into(), hash, node, replaced, updates: 1 };
         self.created.add(tree, &change);
         changes.queue.push_back(change);
@@ -290,9 +314,11 @@ impl Overlay {
             && let Some(change) = self.changes.queue.pop_back()
         {
             self.changes.updates -= change.updates;
+
             let number = self.changes.next_number();
             let entry = self.index.find_entry(change.hash, |last| *last == number);
             let mut entry = entry.expect("the newest change is the last one of its path");
+
             self.created.remove(&change);
             if let Some(replaced) = change.replaced {
                 *entry.get_mut() = replaced;
@@ -301,14 +327,18 @@ impl Overlay {
                 entry.remove();
             }
         }
+
         self.hints.queue.truncate(self.savepoint.hints);
         self.digest = self.savepoint.digest;
     }
 
     /// The ephemerals that `session` will own, in the order of their deletion.
     pub(crate) fn ephemerals(&self, tree: &Tree, session: SessionId) -> BTreeSet<Path> {
+        // Ephemerals whose creation is pending count too, because they precede the close in the
+        // log (ZOOKEEPER-3144).
         let created = self.created.0.get(&session);
         mutant!(PendingEphemeralsStay, let created = None);
+
         // For paths with pending changes only `created` counts, because the path may get another
         // owner.
         let applied_state = tree.ephemerals(session).map(Path::from);

@@ -123,6 +123,7 @@ impl Overlay {
         let start = out.len();
         let is_multi = matches!(request, WriteRequest::Multi(_) | WriteRequest::Keeper(_));
         context.header(if is_multi { OpCode::Multi } else { request.op() }).write(out);
+
         let preparer = Preparer { tree, rules, context, acl_cache: AclCache::default() };
         self.begin();
         let prepared = if is_multi {
@@ -173,6 +174,7 @@ impl Overlay {
         let preparer = Preparer { tree, rules, context, acl_cache: AclCache::default() };
         self.begin();
         let prepared = preparer.reconfig(self, text.as_bytes());
+
         match &prepared {
             Ok(txn) => {
                 context.header(OpCode::Reconfig).write(out);
@@ -219,15 +221,19 @@ impl Overlay {
         if recounted.count() > RECOUNTS_MAX {
             return Err(ErrorCode::BadArguments);
         }
-        let mut has_failed = false;
+
+        // The number of records is filled in at the end, because a removeRecursive adds some.
         let begin = out.len();
-        let mut removals = None;
         0i32.write(out);
+
+        let mut has_failed = false;
+        let mut removals = None;
         for (index, part) in parts.iter().enumerate() {
             if index % PREFETCH_MAX == 0 {
                 let next = parts[index..].iter().take(PREFETCH_MAX);
                 preparer.tree.prefetch(next.filter_map(|part| part.path().map(str::as_bytes)));
             }
+
             let prepared = if has_failed {
                 Err(ErrorCode::RuntimeInconsistency)
             } else if let WriteRequest::Keeper(write) = part {
@@ -236,23 +242,29 @@ impl Overlay {
             } else {
                 preparer.single(self, part)
             };
+
             if matches!(prepared, Err(ErrorCode::MarshallingError)) {
                 return Err(ErrorCode::MarshallingError);
             }
+
             let txn = prepared.unwrap_or_else(|code| {
                 has_failed = true;
                 Txn::Error(code.code())
             });
             write_part(&txn, out);
+
             let bytes_max = preparer.rules.entry_bytes_max;
             if bytes_max > 0 && out.len() - begin > bytes_max {
                 return Err(ErrorCode::BadArguments);
             }
         }
+
         // A multi decoded from a frame always has a count that fits.
-        let count = parts.len() + removals.map_or(0, |it| it.extra_records);
+        let count = parts.len() + removals.map_or(0, |removals| removals.extra_records);
         let count = i32::try_from(count).unwrap_or(i32::MAX).to_be_bytes();
         out[begin..][..count.len()].copy_from_slice(&count);
+
+        // A failed multi is logged with its records, but none of them is applied.
         if has_failed {
             self.rollback(preparer.tree);
         }
@@ -288,10 +300,10 @@ impl Preparer<'_> {
         overlay: &mut Overlay,
         create: &CreateRequest<'a>,
     ) -> Result<Txn<'a>, ErrorCode> {
-        let zxid = self.context.zxid;
         let mode = self.create_mode(create)?;
         let parent_path = parent_of(&create.path)?;
         let counter = wire::counter::requested(create)?;
+
         let schemes = &self.rules.schemes;
         let identities = self.context.identities;
         let acl = match counter {
@@ -299,11 +311,15 @@ impl Preparer<'_> {
             Some(_) => Vec::from([Acl::world(Perms::DELETE)]),
             None => effective_acl(schemes, create.acl.as_deref(), identities)?,
         };
+
         let mut parent = overlay.node(self.tree, parent_path)?;
         self.check_permission(Perms::CREATE, &parent.acl)?;
-        let path = match mode.is_sequential() {
-            true => Text::Owned(format!("{}{:010}", create.path, parent.stat.cversion)),
-            false => create.path.clone(),
+
+        // The path is validated with its sequence number, which makes `/queue/` a valid request.
+        let path = if mode.is_sequential() {
+            Text::Owned(format!("{}{:010}", create.path, parent.stat.cversion))
+        } else {
+            create.path.clone()
         };
         validate(&path)?;
         if overlay.node(self.tree, &path).is_ok() {
@@ -312,15 +328,21 @@ impl Preparer<'_> {
         if let Owner::Session(_) = self.owner_of(&parent) {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
+
         quota::validate(&path, create.data)?;
         let data_len = create.data.map_or(0, length);
         self.check_quota(overlay, &path, data_len, 1)?;
 
+        // A counter at its maximum leaves the parent's stat alone (C-223). Apply has the same rule;
+        // otherwise the digests would differ.
+        let zxid = self.context.zxid;
         let parent_cversion = self.next_counter(&parent, counter)?;
         if parent_cversion > parent.stat.cversion {
-            (parent.stat.cversion, parent.stat.pzxid) = (parent_cversion, zxid);
+            parent.stat.cversion = parent_cversion;
+            parent.stat.pzxid = zxid;
         }
         parent.children += 1;
+
         let owner = self.owner_for(create, mode);
         let node = PendingNode {
             zxid,
@@ -333,31 +355,19 @@ impl Preparer<'_> {
             data_len,
             digest_contribution: 0,
         };
+
         overlay.add_hint(zxid, parent.id, node.digest_prefix);
         overlay.change(self.tree, parent_path, zxid, parent);
         overlay.change(self.tree, &path, zxid, node);
 
-        let data = create.data;
-        let acl = Some(acl);
-        let ephemeral = matches!(owner, Owner::Session(_));
-        Ok(match (create.op, owner) {
-            (_, Owner::Container) => {
-                Txn::CreateContainer(CreateContainerTxn { path, data, acl, parent_cversion })
-            }
-            (_, Owner::Ttl(ttl_ms)) => {
-                Txn::CreateTtl(CreateTtlTxn { path, data, acl, parent_cversion, ttl_ms })
-            }
-            (OpCode::Create, _) => {
-                Txn::Create(CreateTxn { path, data, acl, ephemeral, parent_cversion })
-            }
-            (_, _) => Txn::Create2(CreateTxn { path, data, acl, ephemeral, parent_cversion }),
-        })
+        Ok(create_txn(create, path, acl, owner, parent_cversion))
     }
 
     /// Returns the parent's counter after a create, which may ask for a higher one (C-209).
     fn next_counter(&self, parent: &PendingNode, requested: Option<i32>) -> Result<i32, ErrorCode> {
         let next = parent.stat.cversion.saturating_add(1);
         let Some(requested) = requested else { return Ok(next) };
+
         self.check_permission(Perms::ADMIN, &parent.acl)?;
         let has_room = (0..i32::MAX).contains(&parent.stat.cversion);
         if has_room { Ok(next.max(requested)) } else { Err(ErrorCode::BadArguments) }
@@ -370,6 +380,7 @@ impl Preparer<'_> {
         if mode.has_ttl() && !self.tree.options().types.enabled {
             return Err(ErrorCode::Unimplemented);
         }
+
         let with_ttl = create.op == OpCode::CreateTtl;
         let in_range = (1..=TTL_MS_MAX).contains(&create.ttl_ms);
         match (with_ttl, mode.has_ttl()) {
@@ -414,11 +425,13 @@ impl Preparer<'_> {
         let parent_path = deletable_parent_of(&delete.path)?;
         let parent = overlay.node(self.tree, parent_path)?;
         self.check_permission(Perms::DELETE, &parent.acl)?;
+
         let node = overlay.node(self.tree, &delete.path)?;
         next_version(node.stat.version, delete.version)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
         }
+
         overlay.add_hint(self.context.zxid, node.id, 0);
         let deleted = PendingNode { exists: false, ..node };
         overlay.change(self.tree, &delete.path, self.context.zxid, deleted);
@@ -435,6 +448,7 @@ impl Preparer<'_> {
             // An older member forwards this from a client, which needs the permission (C-049).
             self.check_permission(Perms::DELETE, &parent.acl)?;
         }
+
         let node = overlay.node(self.tree, path)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
@@ -442,6 +456,7 @@ impl Preparer<'_> {
         if let Owner::Session(_) = self.owner_of(&node) {
             return Err(ErrorCode::BadVersion);
         }
+
         overlay.add_hint(self.context.zxid, node.id, 0);
         self.remove(overlay, path, parent_path, node);
         Ok(Txn::DeleteContainer(DeleteTxn { path: path.clone() }))
@@ -475,15 +490,18 @@ impl Preparer<'_> {
         validate(&set.path)?;
         let mut node = overlay.node(self.tree, &set.path)?;
         self.check_permission(Perms::WRITE, &node.acl)?;
+
         quota::validate(&set.path, set.data)?;
         let data_len = set.data.map_or(0, length);
         self.check_quota(overlay, &set.path, data_len - node.data_len, 0)?;
         let version = next_version(node.stat.version, set.version)?;
+
         node.stat.version = version;
         node.stat.mzxid = self.context.zxid;
         node.stat.mtime = self.context.wall_ms;
         node.data_len = data_len;
         node.digest_prefix = self.tree.digest_prefix(&set.path, set.data);
+
         overlay.add_hint(self.context.zxid, node.id, node.digest_prefix);
         overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetData(SetDataTxn { path: set.path.clone(), data: set.data, version }))
@@ -492,14 +510,19 @@ impl Preparer<'_> {
     fn reconfig<'a>(&self, overlay: &mut Overlay, text: &'a [u8]) -> Result<Txn<'a>, ErrorCode> {
         let mut node = overlay.node(self.tree, CONFIG)?;
         self.check_permission(Perms::WRITE, &node.acl)?;
+
         // The header, the path and the digest of the entry take less than this.
         let entry_bytes = text.len() + 128;
         if (1..entry_bytes).contains(&self.rules.entry_bytes_max) {
             return Err(ErrorCode::BadArguments);
         }
-        (node.stat.version, node.data_len) = (-1, length(text));
-        (node.stat.mzxid, node.stat.mtime) = (self.context.zxid, self.context.wall_ms);
+
+        node.stat.version = -1;
+        node.stat.mzxid = self.context.zxid;
+        node.stat.mtime = self.context.wall_ms;
+        node.data_len = length(text);
         node.digest_prefix = self.tree.digest_prefix(CONFIG, Some(text));
+
         overlay.change(self.tree, CONFIG, self.context.zxid, node);
         Ok(Txn::Reconfig(SetDataTxn { path: CONFIG.into(), data: Some(text), version: -1 }))
     }
@@ -511,12 +534,15 @@ impl Preparer<'_> {
     ) -> Result<Txn<'a>, ErrorCode> {
         validate(&set.path)?;
         let acl = effective_acl(&self.rules.schemes, set.acl.as_deref(), self.context.identities)?;
+
         let mut node = overlay.node(self.tree, &set.path)?;
         self.check_permission(Perms::ADMIN, &node.acl)?;
         let version = next_version(node.stat.aversion, set.version)?;
-        node.stat.aversion = version;
+
         // Later requests are checked against the new ACL even before it is applied (C-027).
         node.acl = overlay.to_acl_list(&acl);
+        node.stat.aversion = version;
+
         overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetAcl(SetAclTxn { path: set.path.clone(), acl: Some(acl), version }))
     }
@@ -529,6 +555,7 @@ impl Preparer<'_> {
         validate(&check.path)?;
         let node = overlay.node(self.tree, &check.path)?;
         self.check_permission(Perms::READ, &node.acl)?;
+
         let version = next_version(node.stat.version, check.version)?;
         Ok(Txn::Check(CheckTxn { path: check.path.clone(), version }))
     }
@@ -541,9 +568,12 @@ impl Preparer<'_> {
                 self.remove(overlay, path, parent, node);
             }
         }
-        let listed = || paths.iter().map(|path| Text::Owned((&**path).into())).collect();
-        let without = self.rules.close_session_without_paths;
-        Txn::CloseSession((!without).then(|| CloseSessionTxn { paths: listed() }))
+
+        if self.rules.close_session_without_paths {
+            return Txn::CloseSession(None);
+        }
+        let paths = paths.iter().map(|path| Text::Owned((&**path).into())).collect();
+        Txn::CloseSession(Some(CloseSessionTxn { paths }))
     }
 
     pub(super) fn owner_of(&self, node: &PendingNode) -> Owner {
@@ -573,12 +603,12 @@ impl Preparer<'_> {
         let Some(top) = self.tree.limited.covering(path) else {
             return Ok(());
         };
-        let read = |path: &str| Some(quota::Limits::parse(self.tree.node(path)?.data()?));
+
         // A quota without both a limits and a stats node is not enforced.
-        let read = (read(&quota::limits_path(top)), read(&quota::stats_path(top)));
-        let (Some(limits), Some(used)) = read else {
-            return Ok(());
-        };
+        let read = |path: &str| Some(quota::Limits::parse(self.tree.node(path)?.data()?));
+        let Some(limits) = read(&quota::limits_path(top)) else { return Ok(()) };
+        let Some(used) = read(&quota::stats_path(top)) else { return Ok(()) };
+
         let projected = used.plus(count, bytes);
         let exceeds = |limit: Option<(i64, bool)>, projected: i64, more: i64| {
             more != 0 && matches!(limit, Some((limit, true)) if projected > limit)
@@ -588,8 +618,35 @@ impl Preparer<'_> {
         if !exceeded {
             return Ok(());
         }
+
         overlay.exceeded_quota = Some(path.into());
         Err(ErrorCode::QuotaExceeded)
+    }
+}
+
+/// The transaction of an accepted create. Its type tells whether the reply has a stat.
+fn create_txn<'a>(
+    create: &CreateRequest<'a>,
+    path: Text<'a>,
+    acl: Vec<Acl<'a>>,
+    owner: Owner,
+    parent_cversion: i32,
+) -> Txn<'a> {
+    let data = create.data;
+    let acl = Some(acl);
+
+    match owner {
+        Owner::Container => {
+            Txn::CreateContainer(CreateContainerTxn { path, data, acl, parent_cversion })
+        }
+        Owner::Ttl(ttl_ms) => {
+            Txn::CreateTtl(CreateTtlTxn { path, data, acl, parent_cversion, ttl_ms })
+        }
+        Owner::Persistent | Owner::Session(_) => {
+            let ephemeral = matches!(owner, Owner::Session(_));
+            let txn = CreateTxn { path, data, acl, ephemeral, parent_cversion };
+            if create.op == OpCode::Create { Txn::Create(txn) } else { Txn::Create2(txn) }
+        }
     }
 }
 

@@ -19,11 +19,13 @@ impl Tree {
         let owners = self.ephemeral_owners().filter(|owner| !is_ttl(*owner));
         let sessions: Vec<SessionId> = self.sessions().map(|(id, _)| id).chain(owners).collect();
         base::mutant!(RestoreKeepsSessions, let sessions = Vec::new());
+
         for session in sessions {
             let op = OpCode::CloseSession.code();
             let header = TxnHeader { session, cxid: 0, zxid, time_ms: 0, op };
             self.apply(&header, &Txn::CloseSession(None), &mut |_| {});
         }
+
         self.last_zxid = zxid;
         self.digest_log.clear();
     }

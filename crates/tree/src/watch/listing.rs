@@ -30,7 +30,8 @@ impl WatchCursor {
 impl Watches {
     /// The path of each of a connection's watches, in both tables. The caller bounds the work.
     pub fn paths_of<'w>(&'w self, tree: &'w Tree, conn: ConnId) -> impl Iterator<Item = String> {
-        let targets = self.holder(conn).into_iter().flat_map(|it| it.data.iter().chain(&it.child));
+        let holder = self.holder(conn);
+        let targets = holder.into_iter().flat_map(|holder| holder.data.iter().chain(&holder.child));
         targets.map(|target| self.path(tree, WatchTarget(target)))
     }
 
@@ -51,12 +52,16 @@ impl Watches {
             cursor.targets.extend(self.data.targets_in(cursor.next_shard));
             cursor.next_shard += 1;
         }
+
         let mut slice = Vec::new();
         let mut work = 0;
         while let Some(target) = cursor.targets.pop_if(|_| work < SLICE_WORK) {
             let watchers = self.data.watchers(target);
-            let conns: Vec<ConnId> = watchers.iter().filter_map(|it| self.conn(it.0)).collect();
+            let conns: Vec<ConnId> =
+                watchers.iter().filter_map(|(watcher, _)| self.conn(*watcher)).collect();
             work += 1 + watchers.len();
+
+            // A target without an open connection may have no node or path anymore.
             if !conns.is_empty() {
                 let path = self.path(tree, target);
                 work += path_work(&path);

@@ -46,8 +46,8 @@ impl MissingPaths {
 
     /// The memory used by a target's path, in bytes; 0 if the target is a node.
     pub(crate) fn bytes_of(&self, target: WatchTarget) -> usize {
-        let path = target.0.checked_sub(MISSING).and_then(|it| self.paths[it as usize].as_deref());
-        path.map_or(0, |path| ENTRY_BYTES + path.len())
+        let Some(number) = target.0.checked_sub(MISSING) else { return 0 };
+        self.paths[number as usize].as_deref().map_or(0, |path| ENTRY_BYTES + path.len())
     }
 
     pub(crate) fn find(&self, path: &str) -> Option<WatchTarget> {
@@ -61,12 +61,14 @@ impl MissingPaths {
         if let Some(known) = self.find(path) {
             return known;
         }
+
         let number = self.free.pop().unwrap_or_else(|| {
             self.paths.push(None);
             u32::try_from(self.paths.len() - 1).expect("fewer than 2^31 watched paths")
         });
         self.paths[number as usize] = Some(path.into());
         self.bytes += ENTRY_BYTES + path.len();
+
         let MissingPaths { paths, by_path, hasher, .. } = self;
         let rehash =
             |number: &u32| hasher.hash_one(paths[*number as usize].as_deref().unwrap_or(""));
@@ -76,16 +78,17 @@ impl MissingPaths {
     }
 
     pub(crate) fn remove(&mut self, target: WatchTarget) {
+        debug_assert!(target.0 & MISSING != 0, "a node's id would free an unrelated path");
         let number = target.0 & !MISSING;
-        if let Some(path) = self.paths[number as usize].take() {
-            let hash = self.hasher.hash_one(&*path);
-            if let Ok(entry) = self.by_path.of_mut(hash).find_entry(hash, |other| *other == number)
-            {
-                entry.remove();
-            }
-            self.free.push(number);
-            self.bytes -= ENTRY_BYTES + path.len();
+        let Some(path) = self.paths[number as usize].take() else { return };
+
+        let hash = self.hasher.hash_one(&*path);
+        if let Ok(entry) = self.by_path.of_mut(hash).find_entry(hash, |other| *other == number) {
+            entry.remove();
         }
+
+        self.free.push(number);
+        self.bytes -= ENTRY_BYTES + path.len();
     }
 
     pub(crate) fn path(&self, target: WatchTarget) -> String {

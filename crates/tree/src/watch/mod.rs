@@ -98,12 +98,10 @@ const COMPACTION_INTERVAL_MIN: usize = 32;
 
 impl ConnWatches {
     fn new(conn: ConnId) -> ConnWatches {
-        let data = RoaringBitmap::new();
-        let child = RoaringBitmap::new();
         ConnWatches {
             conn,
-            data,
-            child,
+            data: RoaringBitmap::new(),
+            child: RoaringBitmap::new(),
             share: Share::default(),
             is_closed: false,
             until_compaction: COMPACTION_INTERVAL_MIN,
@@ -114,6 +112,7 @@ impl ConnWatches {
     /// visits every run, so it happens only after as many insertions.
     fn insert(&mut self, table_kind: TableKind, target: WatchTarget) {
         self.set(table_kind).insert(target.0);
+
         self.until_compaction -= 1;
         if self.until_compaction == 0 {
             self.data.optimize();
@@ -201,23 +200,23 @@ impl Watches {
     /// True if the connection has a watch of this kind on `path`.
     #[must_use]
     pub fn contains(&self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
-        let watched = self.target(tree.node(path), path).zip(self.number(conn));
-        watched.is_some_and(|(target, watcher)| {
-            let (in_data, in_child) = kinds_by_table(kind);
-            self.data.kinds(target, watcher).has_any(in_data)
-                || self.child.kinds(target, watcher).has_any(in_child)
-        })
+        let Some(target) = self.target(tree.node(path), path) else { return false };
+        let Some(watcher) = self.number(conn) else { return false };
+
+        let (in_data, in_child) = kinds_by_table(kind);
+        self.data.kinds(target, watcher).has_any(in_data)
+            || self.child.kinds(target, watcher).has_any(in_child)
     }
 
     /// Removes the connection's watches of this kind on `path`. Returns whether there were any.
     pub fn remove(&mut self, tree: &Tree, conn: ConnId, path: &str, kind: WatchedKind) -> bool {
-        let Some((target, watcher)) = self.target(tree.node(path), path).zip(self.number(conn))
-        else {
-            return false;
-        };
+        let Some(target) = self.target(tree.node(path), path) else { return false };
+        let Some(watcher) = self.number(conn) else { return false };
+
         let (in_data, in_child) = kinds_by_table(kind);
         let child = self.remove_kinds(TableKind::Child, target, watcher, in_child);
         let data = self.remove_kinds(TableKind::Data, target, watcher, in_data);
+
         self.release_if_unwatched(target);
         self.release_if_idle(watcher);
         data || child
@@ -238,6 +237,7 @@ impl Watches {
                 (EventType::NodeDataChanged, Some(change.node.watch_target()))
             }
         };
+
         let mut notified = self.trigger(TableKind::Data, target, Some(change));
         if change.kind == ChangeKind::Deleted {
             // A connection with both a data and a child watch gets one deletion event.
@@ -246,30 +246,38 @@ impl Watches {
             notified.append(&mut rest);
         }
         notify(&notified, event, path, change.acl);
+
+        // A deleted node's id is reused, so a watch that stayed on it would fire for another path.
         self.retarget(change, target);
+
         if change.kind != ChangeKind::DataChanged {
-            let changed = EventType::NodeChildrenChanged;
-            let parent = wire::path::split(path).map_or("/", |(parent, _)| parent);
+            // Recursive watches get no child events (ZOOKEEPER-4475).
             let watchers = self.trigger(TableKind::Child, Some(change.parent.watch_target()), None);
             mutant!(RecursiveWatchGetsChildEvents, let watchers = {
                 let all = self.table(TableKind::Data).watchers(change.parent.watch_target());
                 let deep = all.iter().filter(|(_, kinds)| kinds.has_any(WatchKinds::RECURSIVE));
                 [watchers, deep.filter_map(|(watcher, _)| self.conn(*watcher)).collect()].concat()
             });
-            notify(&watchers, changed, parent, change.parent_acl);
+
+            let parent = wire::path::split(path).map_or("/", |(parent, _)| parent);
+            notify(&watchers, EventType::NodeChildrenChanged, parent, change.parent_acl);
         }
     }
 
     /// Moves the remaining watches from a deleted node to its path, or from a path to its new node.
     fn retarget(&mut self, change: &Change<'_>, target: Option<WatchTarget>) {
         let Some(old) = target.filter(|_| change.kind != ChangeKind::DataChanged) else { return };
+
         if self.data.is_watched(old) || self.child.is_watched(old) {
             let new = match change.kind {
                 ChangeKind::Deleted => self.missing.find_or_add(change.path),
                 ChangeKind::Created | ChangeKind::DataChanged => change.node.watch_target(),
             };
-            BOTH_TABLES.iter().for_each(|table_kind| self.move_watches(*table_kind, old, new));
+            for table_kind in BOTH_TABLES {
+                self.move_watches(table_kind, old, new);
+            }
         }
+
         self.release_if_unwatched(old);
     }
 
@@ -289,24 +297,43 @@ impl Watches {
         target: Option<WatchTarget>,
         recursive_change: Option<&Change<'_>>,
     ) -> Vec<ConnId> {
-        let mut notified =
-            target.map_or(Vec::new(), |target| self.table(table_kind).watchers(target));
-        for (target, (watcher, kinds)) in target.iter().cycle().zip(&notified) {
-            if kinds.has_any(WatchKinds::STANDARD) {
-                self.remove_kinds(table_kind, *target, *watcher, WatchKinds::STANDARD);
-            }
-        }
-        if let Some(change) = recursive_change.filter(|_| self.table(table_kind).has_recursive()) {
+        let mut notified = match target {
+            Some(target) => self.consume_watches(table_kind, target),
+            None => Vec::new(),
+        };
+        if let Some(change) = recursive_change
+            && self.table(table_kind).has_recursive()
+        {
             for above in self_and_ancestors(change.store, change.parent) {
                 self.table(table_kind).add_recursive_watchers(above.watch_target(), &mut notified);
             }
         }
+
+        // The connections are looked up first, because a released watcher has none.
         let mut conns: Vec<ConnId> =
             notified.iter().filter_map(|(watcher, _)| self.conn(*watcher)).collect();
-        notified.iter().for_each(|(watcher, _)| self.release_if_idle(*watcher));
+        for (watcher, _) in &notified {
+            self.release_if_idle(*watcher);
+        }
+
         conns.sort_unstable();
         conns.dedup();
         conns
+    }
+
+    /// Returns all watchers of `target`, and removes their one-shot watches on it.
+    fn consume_watches(
+        &mut self,
+        table_kind: TableKind,
+        target: WatchTarget,
+    ) -> Vec<(Watcher, WatchKinds)> {
+        let watchers = self.table(table_kind).watchers(target);
+        for (watcher, kinds) in &watchers {
+            if kinds.has_any(WatchKinds::STANDARD) {
+                self.remove_kinds(table_kind, target, *watcher, WatchKinds::STANDARD);
+            }
+        }
+        watchers
     }
 
     /// True if there are no watches, so that callers can skip triggering.
@@ -333,14 +360,14 @@ impl Watches {
     #[must_use]
     pub fn largest_watchers(&self, bytes_max: usize) -> Vec<ConnId> {
         let bytes = self.missing.bytes().saturating_sub(self.closed_share.missing_bytes);
-        self.largest_holders(bytes, bytes_max, |it| it.share.missing_bytes)
+        self.largest_holders(bytes, bytes_max, |holder| holder.share.missing_bytes)
     }
 
     /// If there are more than `count_max` watches, returns the connections to close: those with the
     /// most, until a quarter of the limit is free.
     #[must_use]
     pub fn most_watching(&self, count_max: usize) -> Vec<ConnId> {
-        self.largest_holders(self.count(), count_max, |it| it.share.count())
+        self.largest_holders(self.count(), count_max, |holder| holder.share.count())
     }
 
     fn largest_holders(
@@ -352,9 +379,11 @@ impl Watches {
         if total <= total_max {
             return Vec::new();
         }
-        let holders = self.holders.iter().flatten().filter(|it| !it.is_closed);
-        let mut shares: Vec<_> = holders.map(|it| (share_of(it), it.conn)).collect();
+
+        let holders = self.holders.iter().flatten().filter(|holder| !holder.is_closed);
+        let mut shares: Vec<_> = holders.map(|holder| (share_of(holder), holder.conn)).collect();
         shares.sort_unstable();
+
         let mut largest = Vec::new();
         while let Some((share, conn)) = shares.pop_if(|_| total > total_max / 4 * 3) {
             total = total.saturating_sub(share);
@@ -380,9 +409,11 @@ impl Watches {
         path: &str,
         kinds: &[(TableKind, WatchKinds)],
     ) {
+        // Reclaiming may free this very path, so it comes before the lookup of the target.
         if !self.closed.is_empty() {
             self.reclaim_for(path);
         }
+
         let target = match self.target(node, path) {
             Some(target) => target,
             None => self.missing.find_or_add(path),
@@ -417,13 +448,14 @@ impl Watches {
         kinds: WatchKinds,
     ) {
         let is_new = self.table(table_kind).add(target, watcher, kinds);
-        if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_new) {
+        if is_new && let Some(holder) = &mut self.holders[watcher.0 as usize] {
             let share = Share::of_watch(table_kind, self.missing.bytes_of(target));
             if holder.is_closed {
                 self.closed_share.add(share);
             } else if holder.share.data == 0 {
                 self.data_holders += share.data;
             }
+
             holder.share.add(share);
             holder.insert(table_kind, target);
         }
@@ -437,18 +469,20 @@ impl Watches {
         watcher: Watcher,
         kinds: WatchKinds,
     ) -> bool {
-        let (any, is_gone) = self.table(table_kind).remove(target, watcher, kinds);
-        if let Some(holder) = self.holders[watcher.0 as usize].as_mut().filter(|_| is_gone) {
+        let (was_set, is_gone) = self.table(table_kind).remove(target, watcher, kinds);
+        if is_gone && let Some(holder) = &mut self.holders[watcher.0 as usize] {
             holder.set(table_kind).remove(target.0);
             let share = Share::of_watch(table_kind, self.missing.bytes_of(target));
             holder.share.subtract(share);
+
             if holder.is_closed {
                 self.closed_share.subtract(share);
             } else if holder.share.data == 0 {
                 self.data_holders -= share.data;
             }
         }
-        any
+
+        was_set
     }
 
     fn number(&self, conn: ConnId) -> Option<Watcher> {
@@ -459,6 +493,7 @@ impl Watches {
         if let Some(known) = self.number(conn) {
             return known;
         }
+
         let number = self.free_holders.pop().unwrap_or_else(|| {
             self.holders.push(None);
             u32::try_from(self.holders.len() - 1).expect("fewer than 2^28 connections")
@@ -474,11 +509,14 @@ impl Watches {
 
     /// The watcher's connection, unless it has closed.
     fn conn(&self, watcher: Watcher) -> Option<ConnId> {
-        self.holders[watcher.0 as usize].as_ref().filter(|it| !it.is_closed).map(|it| it.conn)
+        let holder = self.holders[watcher.0 as usize].as_ref()?;
+        (!holder.is_closed).then_some(holder.conn)
     }
 
     /// Frees the number of an open connection that has no watches left.
     fn release_if_idle(&mut self, watcher: Watcher) {
+        // A closed connection's number is still in `closed`. If it were reused, reclaiming would
+        // remove the watches of the new connection.
         let holder = &mut self.holders[watcher.0 as usize];
         let idle = holder.take_if(|holder| holder.share.count() == 0 && !holder.is_closed);
         if let Some(idle) = idle {

@@ -24,9 +24,11 @@ impl Watches {
         let Some(watcher) = self.numbers.remove(&conn).map(Watcher) else { return };
         let holder = self.holders[watcher.0 as usize].as_mut().expect("a number has a holder");
         holder.is_closed = true;
+
         self.data_holders -= usize::from(holder.share.data > 0);
         self.closed_share.add(holder.share);
         self.closed.push(watcher);
+
         self.reclaim_up_to(IMMEDIATE_WORK);
     }
 
@@ -50,9 +52,13 @@ impl Watches {
     }
 
     fn reclaim_up_to(&mut self, mut work: usize) {
-        while let Some(&watcher) = self.closed.last().filter(|_| work > 0) {
+        while work > 0
+            && let Some(&watcher) = self.closed.last()
+        {
             work = self.remove_watches(watcher, work);
-            if self.holders[watcher.0 as usize].take_if(|it| it.share.count() == 0).is_some() {
+
+            let holder = &mut self.holders[watcher.0 as usize];
+            if holder.take_if(|holder| holder.share.count() == 0).is_some() {
                 self.closed.pop();
                 self.free_holders.push(watcher.0);
                 work = work.saturating_sub(1);
@@ -64,6 +70,7 @@ impl Watches {
     fn remove_watches(&mut self, watcher: Watcher, mut work: usize) -> usize {
         for table_kind in BOTH_TABLES {
             let holder = self.holders[watcher.0 as usize].as_mut().expect("it is not reclaimed");
+
             // From the end: missing paths take the most memory, and no entry of the set moves.
             let targets: Vec<u32> = holder.set(table_kind).iter().rev().take(work).collect();
             for target in targets.into_iter().map(WatchTarget) {
@@ -75,6 +82,7 @@ impl Watches {
                 }
             }
         }
+
         work
     }
 }

@@ -119,6 +119,7 @@ impl Group {
                     (Err(_), WatchKinds::NONE) => {}
                     (Err(at), kinds) => pairs.insert(at, Pair::new(watcher, kinds)),
                 }
+
                 if pairs.len() > FEW_MAX {
                     *self = Group::many(pairs);
                 }
@@ -129,7 +130,9 @@ impl Group {
 
     fn many(pairs: &[Pair]) -> Group {
         let mut sets = Box::<[RoaringBitmap; KIND_BITS as usize]>::default();
-        pairs.iter().for_each(|pair| Group::set_many(&mut *sets, pair.watcher(), pair.kinds()));
+        for pair in pairs {
+            Group::set_many(&mut *sets, pair.watcher(), pair.kinds());
+        }
         Group::Many(sets)
     }
 
@@ -153,7 +156,11 @@ impl Group {
             // A single watcher appears at most once in each set.
             Group::Many(sets) => sets.iter().map(|set| set.len()).sum::<u64>() > KIND_BITS.into(),
         };
-        let pairs = if is_long { Vec::new() } else { self.pairs() };
+        if is_long {
+            return None;
+        }
+
+        let pairs = self.pairs();
         (pairs.len() == 1).then(|| pairs[0])
     }
 
@@ -269,6 +276,7 @@ impl Table {
         out: &mut Vec<(Watcher, WatchKinds)>,
     ) {
         let Some(&Entry { watchers, .. }) = self.entry(target) else { return };
+
         let kind = WatchKinds::RECURSIVE;
         let single = [Pair(watchers)];
         let pairs = match (watchers & IS_GROUP != 0).then(|| self.group(watchers)) {
@@ -276,15 +284,19 @@ impl Table {
             Some(Group::Few(pairs)) => pairs,
             Some(Group::Many(sets)) => {
                 let set = &sets[kind.0.trailing_zeros() as usize];
-                return out.extend(set.iter().map(|number| (Watcher(number), kind)));
+                out.extend(set.iter().map(|number| (Watcher(number), kind)));
+                return;
             }
         };
+
         let recursive = pairs.iter().filter(|pair| pair.kinds().has_any(kind));
         out.extend(recursive.map(|pair| (pair.watcher(), kind)));
     }
 
     /// Adds watch kinds. Returns true if the watcher had no watch on the target before.
     pub(crate) fn add(&mut self, target: WatchTarget, watcher: Watcher, kinds: WatchKinds) -> bool {
+        debug_assert_ne!(kinds, WatchKinds::NONE, "every watcher has a watch kind");
+
         let held = self.kinds(target, watcher);
         self.set(target, watcher, held, held.with(kinds));
         held == WatchKinds::NONE
@@ -302,27 +314,23 @@ impl Table {
         if !held.has_any(kinds) {
             return (false, false);
         }
+
         let rest = held.without(kinds);
         self.set(target, watcher, held, rest);
         (true, rest == WatchKinds::NONE)
     }
 
     fn set(&mut self, target: WatchTarget, watcher: Watcher, old: WatchKinds, new: WatchKinds) {
-        let counts = |kinds: WatchKinds| {
-            (
-                usize::from(kinds != WatchKinds::NONE),
-                usize::from(kinds.has_any(WatchKinds::RECURSIVE)),
-            )
-        };
-        let removed = counts(old);
-        let added = counts(new);
-        self.count = self.count + added.0 - removed.0;
-        self.recursive = self.recursive + added.1 - removed.1;
-        let found = self.entry(target);
-        let watchers = match found.map(|entry| entry.watchers) {
+        let pairs = |kinds: WatchKinds| usize::from(kinds != WatchKinds::NONE);
+        let recursive = |kinds: WatchKinds| usize::from(kinds.has_any(WatchKinds::RECURSIVE));
+        self.count = self.count + pairs(new) - pairs(old);
+        self.recursive = self.recursive + recursive(new) - recursive(old);
+
+        let watchers = match self.entry(target).map(|entry| entry.watchers) {
             None => Pair::new(watcher, new).0,
             Some(group) if group & IS_GROUP != 0 => {
-                return self.set_in_group(target, group, watcher, new);
+                self.set_in_group(target, group & !IS_GROUP, watcher, new);
+                return;
             }
             Some(pair) if Pair(pair).watcher() != watcher => {
                 let mut group = Group::Few(alloc::vec![Pair(pair)]);
@@ -341,12 +349,14 @@ impl Table {
         watcher: Watcher,
         kinds: WatchKinds,
     ) {
-        let group = self.groups[(number & !IS_GROUP) as usize].as_mut();
+        let group = self.groups[number as usize].as_mut();
         let group = group.expect("entries refer to existing groups");
         group.set(watcher, kinds);
+
+        // The last watcher moves back into the entry. An empty group would keep its target watched.
         if let Some(pair) = group.single_pair() {
-            self.groups[(number & !IS_GROUP) as usize] = None;
-            self.free_groups.push(number & !IS_GROUP);
+            self.groups[number as usize] = None;
+            self.free_groups.push(number);
             self.put(target, pair.0);
         }
     }
@@ -366,6 +376,7 @@ impl Table {
         let hash = self.hash(target);
         let entries = self.shards.of_mut(hash);
         let found = entries.find_entry(hash, |entry| entry.target == target);
+
         let is_gone = watchers & IS_GROUP == 0 && Pair(watchers).kinds() == WatchKinds::NONE;
         match found {
             Ok(entry) if is_gone => {
