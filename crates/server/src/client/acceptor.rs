@@ -22,8 +22,9 @@ use crate::client::large_lists::LargeListLog;
 use crate::client::secure::SecurePort;
 use crate::client::startup_port::Waiting;
 use crate::config::Listen;
+use crate::driver::Driver;
 use crate::memory::{guaranteed_connections, headroom};
-use crate::metrics::{Counter, Refusal};
+use crate::metrics::{Counter, Metrics, Refusal};
 use crate::net::buffer_pool::BufferPool;
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::listener::ACCEPT_RETRY;
@@ -101,9 +102,10 @@ impl ConnectionLimiter {
 
     /// Java's words for a refusal, which alerts match (C-224).
     fn describe_refusal(&self, ip: IpAddr) -> String {
-        match self.total_max > 0 && self.counts.lock().total >= self.total_max {
-            true => format!("Too many connections max allowed = {}", self.total_max),
-            false => format!("Too many connections from /{ip} - max is {}", self.per_ip_max),
+        if self.total_max > 0 && self.counts.lock().total >= self.total_max {
+            format!("Too many connections max allowed = {}", self.total_max)
+        } else {
+            format!("Too many connections from /{ip} - max is {}", self.per_ip_max)
         }
     }
 
@@ -113,11 +115,13 @@ impl ConnectionLimiter {
     ) -> Option<ConnectionPermit> {
         let mut counts = self.counts.lock();
         let ConnectionCounts { by_ip, total } = &mut *counts;
+
         let ip_count = by_ip.get(&ip).copied().unwrap_or(0);
-        let is_full = |counts: u32, max: u32| max > 0 && counts >= max;
+        let is_full = |count: u32, max: u32| max > 0 && count >= max;
         if is_full(ip_count, self.per_ip_max) || is_full(*total, self.total_max) {
             return None;
         }
+
         by_ip.insert(ip, ip_count + 1);
         *total += 1;
         Some(ConnectionPermit { limiter: self.clone(), ip })
@@ -128,6 +132,7 @@ impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         let mut counts = self.limiter.counts.lock();
         counts.total -= 1;
+
         if let Some(ip_count) = counts.by_ip.get_mut(&self.ip) {
             *ip_count -= 1;
             if *ip_count == 0 {
@@ -145,11 +150,12 @@ pub(crate) async fn accept(
     workers: Vec<mpsc::Sender<Accepted>>,
     mut stage: watch::Receiver<Stage>,
 ) {
-    let mut next = workers.iter().cycle();
+    let mut workers = workers.iter().cycle();
     let mut waiting = waiting.into_iter();
     let metrics = context.driver.metrics.clone();
-    let mut failure = LogLimiter::default();
-    let mut full = LogLimiter::default();
+    let mut failure_log = LogLimiter::default();
+    let mut fd_log = LogLimiter::default();
+
     loop {
         let accepted = match waiting.next() {
             Some(waiting) => Ok(waiting),
@@ -161,41 +167,65 @@ pub(crate) async fn accept(
         let (socket, peer) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
-                if failure.should_log() {
+                if failure_log.should_log() {
                     tracing::error!(%error, "cannot accept clients");
                 }
                 tokio::time::sleep(ACCEPT_RETRY).await;
                 continue;
             }
         };
-        if !has_fd_headroom(&socket) {
-            metrics.add(Counter::ConnectionRejected, 1);
-            metrics.refused(Refusal::FileLimit);
-            if full.should_log() {
-                tracing::error!(%peer, "too many open files to accept clients; raise ulimit -n");
-            }
-            continue;
-        }
-        if !limiter.has_memory() {
-            metrics.add(Counter::ConnectionRejected, 1);
-            metrics.refused(Refusal::Memory);
-            tracing::warn!(%peer, "too many connections for the memory limit");
-            continue;
-        }
-        let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
-        let Some(permit) = limiter.try_acquire(peer.ip()) else {
-            metrics.add(Counter::ConnectionRejected, 1);
-            metrics.refused(Refusal::ConnectionLimit);
-            let phrase = limiter.describe_refusal(peer.ip());
-            tracing::warn!(%peer, phrase, "too many connections: maxClientCnxns or maxCnxns is reached");
-            continue;
-        };
-        let (Ok(socket), Some(worker)) = (socket.into_std(), next.next()) else { continue };
+
+        let Some(permit) = admit(&socket, peer, &limiter, &metrics, &mut fd_log) else { continue };
+        let (Ok(socket), Some(worker)) = (socket.into_std(), workers.next()) else { continue };
+
+        let peer = SocketAddr::new(permit.ip, peer.port());
         let accepted = Accepted { socket, peer, permit, secure: secure.clone(), operator: None };
         if worker.send(accepted).await.is_err() {
             return;
         }
     }
+}
+
+/// Checks the limits on files, memory and connections. A refusal is counted and logged here.
+fn admit(
+    socket: &tokio::net::TcpStream,
+    peer: SocketAddr,
+    limiter: &Arc<ConnectionLimiter>,
+    metrics: &Metrics,
+    fd_log: &mut LogLimiter,
+) -> Option<ConnectionPermit> {
+    let count_refusal = |refusal: Refusal| {
+        metrics.add(Counter::ConnectionRejected, 1);
+        metrics.refused(refusal);
+    };
+
+    if !has_fd_headroom(socket) {
+        count_refusal(Refusal::FileLimit);
+        if fd_log.should_log() {
+            tracing::error!(%peer, "too many open files to accept clients; raise ulimit -n");
+        }
+        return None;
+    }
+
+    if !limiter.has_memory() {
+        count_refusal(Refusal::Memory);
+        tracing::warn!(%peer, "too many connections for the memory limit");
+        return None;
+    }
+
+    // A dual-stack socket shows an IPv4 client as `::ffff:a.b.c.d`, which no `ip` ACL would match.
+    // So the permit, and with it the connection, gets the canonical address.
+    let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
+    let permit = limiter.try_acquire(peer.ip());
+    if permit.is_none() {
+        count_refusal(Refusal::ConnectionLimit);
+        let phrase = limiter.describe_refusal(peer.ip());
+        tracing::warn!(
+            %peer, phrase,
+            "too many connections: maxClientCnxns or maxCnxns is reached"
+        );
+    }
+    permit
 }
 
 /// The connection id counter that all I/O threads share.
@@ -211,13 +241,9 @@ pub(crate) async fn serve_clients(
     mut incoming: mpsc::Receiver<Accepted>,
 ) {
     let worker = Rc::new(RefCell::new(WorkerContext::new(context.driver.metrics.recorder())));
-    let flush_worker = worker.clone();
-    let driver = context.driver.clone();
-    tokio::task::spawn_local(poll_fn(move |cx| {
-        flush_worker.borrow_mut().poll_flush_task(cx, &driver);
-        Poll::<()>::Pending
-    }));
+    spawn_flush_task(worker.clone(), context.driver.clone());
     tokio::task::spawn_local(run_rounds(worker.clone()));
+
     // One pool per thread, so that the hot path does not move cache lines between cores.
     let buffers = BufferPool::default();
     let handshake_timeout = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
@@ -225,22 +251,19 @@ pub(crate) async fn serve_clients(
     let metrics = context.driver.metrics.clone();
     let start = Rc::new(move |transport, peer, permit, operator| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
-        if let Some(connection) =
-            init_connection(&context, conn, transport, peer, operator, &buffers)
-        {
-            tokio::task::spawn_local(serve(
-                Box::new(connection),
-                worker.clone(),
-                handshake_timeout,
-                permit,
-            ));
+        let connection = init_connection(&context, conn, transport, peer, operator, &buffers);
+        if let Some(connection) = connection {
+            let task = serve(Box::new(connection), worker.clone(), handshake_timeout, permit);
+            tokio::task::spawn_local(task);
         }
     });
+
     while let Some(Accepted { socket, peer, permit, secure, operator }) = incoming.recv().await {
         let socket = match operator {
             Some(_) => tokio::net::TcpStream::from_std(socket),
             None => socket::for_client(socket, listen.tcp_keep_alive),
         };
+
         match (socket, secure) {
             (Ok(socket), None) => start(Transport::Plain(socket), peer, permit, operator),
             (Ok(socket), Some(port)) => {
@@ -258,6 +281,14 @@ pub(crate) async fn serve_clients(
             (Err(error), _) => tracing::debug!(%peer, %error, "client already disconnected"),
         }
     }
+}
+
+/// Starts the task that submits the thread's batch of messages whenever it is woken.
+fn spawn_flush_task(worker: Rc<RefCell<WorkerContext>>, driver: Arc<Driver>) {
+    tokio::task::spawn_local(poll_fn(move |cx| {
+        worker.borrow_mut().poll_flush_task(cx, &driver);
+        Poll::<()>::Pending
+    }));
 }
 
 /// Starts each round of the thread's scheduler, after the tasks that new I/O has woken.
@@ -280,30 +311,24 @@ fn init_connection(
 ) -> Option<Connection> {
     let transport = Arc::new(transport);
     let driver = &context.driver;
+
     let tls = &context.services.tls;
     if tls.client.is_some() && transport.tls().is_none() && operator.is_none() {
         let is_local = peer.ip().is_loopback();
         let count = if is_local { &tls.plain_local } else { &tls.plain_remote };
         count.fetch_add(1, Ordering::Relaxed);
     }
+
     let subject = transport.tls().and_then(|stream| stream.peer_subject());
     let mut outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
     if context.settings.keeper_extensions {
         outbox.budget.allow_long_reply();
     }
-    let mut state =
-        ConnectionState::new(conn, driver.shared.backpressure.clone(), driver.clock.mono_ms());
-    state.reserve_reply = headroom::reserve_reply;
-    state.list_monitor = Some(Box::new(LargeListLog::new(context, peer)));
-    state.report_long_read = |session, bytes_max| {
-        tracing::warn!(
-            %session,
-            bytes_max,
-            "refused a Keeper read of too many bytes or znodes; lower ClickHouse's max_block_size"
-        );
-    };
+
+    let state = new_state(context, conn, peer);
     let client = ConnectionHandle::new(state, peer, outbox, driver.clock);
     let mut connection = Connection::new(context.clone(), Arc::new(client), transport);
+
     if let Some(user) = operator {
         connection.protocol.authenticate_operator(user);
     }
@@ -315,7 +340,26 @@ fn init_connection(
         tracing::warn!(%peer, scheme = "x509", %error, "closing the connection");
         return None;
     }
+
     Some(connection)
+}
+
+/// The state that a connection shares with the core, with the server's hooks for large replies.
+fn new_state(context: &Arc<ConnectionContext>, conn: ConnId, peer: SocketAddr) -> ConnectionState {
+    let driver = &context.driver;
+    let mut state =
+        ConnectionState::new(conn, driver.shared.backpressure.clone(), driver.clock.mono_ms());
+
+    state.reserve_reply = headroom::reserve_reply;
+    state.list_monitor = Some(Box::new(LargeListLog::new(context, peer)));
+    state.report_long_read = |session, bytes_max| {
+        tracing::warn!(
+            %session,
+            bytes_max,
+            "refused a Keeper read of too many bytes or znodes; lower ClickHouse's max_block_size"
+        );
+    };
+    state
 }
 
 /// The connection is boxed, because a future stores its arguments twice.
@@ -326,24 +370,28 @@ async fn serve(
     permit: ConnectionPermit,
 ) {
     let driver = connection.context.driver.clone();
+
     // The timer is dropped after the handshake, so that idle connections hold none.
     let mut handshake_timer = Some(Box::pin(tokio::time::sleep(handshake_timeout)));
     poll_fn(|cx| {
         let mut worker = worker.borrow_mut();
         let ended = connection.poll(cx, &mut worker);
-        if ended.is_pending() && connection.protocol.is_awaiting_handshake() {
-            // Close a connection that sends no handshake in time.
-            if handshake_timer.as_mut().is_some_and(|timer| timer.as_mut().poll(cx).is_ready()) {
-                worker.recorder.add(Counter::SessionlessConnectionsExpired, 1);
-                worker.recorder.refused(Refusal::HandshakeTimeout);
-                return Poll::Ready(());
-            }
-        } else {
+        if ended.is_ready() || !connection.protocol.is_awaiting_handshake() {
             handshake_timer = None;
+            return ended;
         }
-        ended
+
+        if let Some(timer) = &mut handshake_timer
+            && timer.as_mut().poll(cx).is_ready()
+        {
+            worker.recorder.add(Counter::SessionlessConnectionsExpired, 1);
+            worker.recorder.refused(Refusal::HandshakeTimeout);
+            return Poll::Ready(());
+        }
+        Poll::Pending
     })
     .await;
+
     // The core must see the connection's requests before its disconnect.
     worker.borrow_mut().flush(&driver);
     drop(connection);

@@ -91,6 +91,7 @@ impl WorkerContext {
         {
             flush_waker.wake_by_ref();
         }
+
         self.batch_bytes += message.load().bytes;
         self.batch.push(message);
         if self.batch_bytes > BATCH_BYTES_MAX {
@@ -114,6 +115,7 @@ impl WorkerContext {
 
     fn record_received(&mut self, driver: &Driver, bytes: usize) {
         self.recorder.add(Counter::BytesReceivedCount, bytes as u64);
+
         self.unmeasured_bytes += bytes;
         if self.unmeasured_bytes > MemoryBudget::CHECK_INTERVAL.bytes() {
             self.unmeasured_bytes = 0;
@@ -148,7 +150,9 @@ impl Connection {
         client: Arc<ConnectionHandle>,
         transport: Arc<Transport>,
     ) -> Connection {
+        // The driver must know the connection before its first input, or it would drop the reply.
         context.driver.submit([Message::Shell(Event::Opened(client.clone()))]);
+
         let protocol =
             ClientConnection::new(context.settings.clone(), client.state.clone(), client.peer.ip());
         Connection {
@@ -166,16 +170,20 @@ impl Connection {
 
     /// Makes all progress that is possible without waiting. Ready once the connection has closed.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
+        // The waker is registered before any state is read, so that no wake-up is lost in between.
         self.client.waker.register(cx.waker());
         self.context.driver.enforce_output_limit();
+
         match worker.scheduler.turn(self.ticket) {
             Turn::Full => self.protocol.begin_turn(),
             Turn::Short => self.protocol.begin_short_turn(),
             // The budget is still used up, so this only sends.
             Turn::Wait => return self.poll_turn(cx, worker),
         }
+
         let started = Instant::now();
         let ended = self.poll_turn(cx, worker);
+
         let needs_more = ended.is_pending() && !self.protocol.has_budget();
         let waker = needs_more.then_some(cx.waker());
         self.ticket = worker.scheduler.end_turn(self.ticket, started.elapsed(), waker);
@@ -195,6 +203,7 @@ impl Connection {
                     None => break,
                 },
             };
+
             if has_progress && let Some(permit) = self.permit.take() {
                 // Free the large buffer together with its permit.
                 self.protocol.compact_input();
@@ -233,12 +242,14 @@ impl Connection {
             self.is_blocked = false;
             self.client.state.touch(clock.mono_ms());
         }
+
         loop {
             let before = outbox.unsent_bytes();
             let flushed = self.client.flush_outbox(&mut outbox);
             if flushed != Flushed::Blocked {
                 return Poll::Ready(flushed);
             }
+
             if outbox.unsent_bytes() < before {
                 // A client that reads replies is alive, even if its own requests are not being
                 // read.
@@ -250,6 +261,7 @@ impl Connection {
                 break;
             }
         }
+
         if outbox.is_open() {
             if outbox.is_full() {
                 drop(outbox);
@@ -257,9 +269,11 @@ impl Connection {
             }
             return Poll::Ready(Flushed::Blocked);
         }
+
         // The connection is closing, and the client does not read the remaining output.
         self.permit = None;
         self.protocol.discard_input();
+
         let linger = self.linger.get_or_insert_with(|| Box::pin(sleep(LINGER_TIMEOUT)));
         ready!(linger.as_mut().poll(cx));
         outbox.abort();
@@ -279,6 +293,7 @@ impl Connection {
             self.timer.set(cx, wake_ms, self.context.driver.clock);
             return Poll::Pending;
         };
+
         let Poll::Ready(polled) = self.transport.poll_read(cx, &mut worker.scratch[..read_limit])
         else {
             self.protocol.handle_empty_socket();
@@ -289,20 +304,27 @@ impl Connection {
             return Poll::Ready(None);
         };
         worker.record_received(&self.context.driver, len);
+
+        // The host borrows the whole worker, so the buffer leaves the worker for this call.
         let scratch = std::mem::take(&mut worker.scratch);
         let host = &mut Host { context: &self.context, client: &self.client, worker };
         let has_progress = self.protocol.receive(&scratch[..len], host);
         worker.scratch = scratch;
-        if self.protocol.buffered_bytes() > 0
-            && self.permit.is_none()
-            && self.context.driver.memory.has_excess_connections.load(Ordering::Relaxed)
-        {
-            // No budget counts input without a permit, and thousands of connections can hold some.
+
+        if self.has_unaffordable_input() {
             tracing::warn!(peer = %self.client.peer, "closing client with buffered requests; memory is low");
             worker.recorder.refused(Refusal::Memory);
             return Poll::Ready(None);
         }
         Poll::Ready(Some(has_progress))
+    }
+
+    /// True if the connection holds input without a permit while memory is low. No budget counts
+    /// such input, and thousands of connections can hold some.
+    fn has_unaffordable_input(&self) -> bool {
+        self.protocol.buffered_bytes() > 0
+            && self.permit.is_none()
+            && self.context.driver.memory.has_excess_connections.load(Ordering::Relaxed)
     }
 
     /// Waits for a permit if the buffered input is the start of a large frame. Ready with the number
@@ -321,6 +343,7 @@ impl Connection {
         let len = partial.first_chunk().map_or(0, |len| u32::from_be_bytes(*len));
         memory.output.record_length(len as usize);
         let missing = (size_of::<u32>() + len as usize).saturating_sub(partial.len());
+
         if self.permit.is_none()
             && !is_overloaded
             && (1..=SCRATCH_BYTES).contains(&missing)
@@ -330,6 +353,7 @@ impl Connection {
             // The frame is completed and processed in this poll, so it needs no permit.
             return Poll::Ready(missing);
         }
+
         let permit = self.permit.get_or_insert_with(|| Box::new(memory.input.acquire(len)));
         permit.poll_granted(cx, partial.len()).map(|()| SCRATCH_BYTES)
     }
@@ -340,6 +364,7 @@ impl Connection {
         let Some(permit) = &mut self.permit else { return Poll::Pending };
         let input_budget = &self.context.driver.memory.input;
         ready!(permit.poll_stalled(cx, self.protocol.buffered_bytes(), input_budget));
+
         let peer = self.client.peer;
         let session = self.client.state.session();
         let error = "large request stalled while others wait for buffer space";
@@ -352,12 +377,15 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.client.state.set_closed();
+
         let mut outbox = self.client.outbox.lock();
         if outbox.is_evicted {
             self.context.driver.metrics.refused(Refusal::SlowClient);
         }
         outbox.abort();
         drop(outbox);
+
+        // Submitting may run a turn on this thread, which locks outboxes, so none may be held here.
         let disconnected = ClientInput::Disconnected { conn: self.client.state.id };
         self.context.driver.submit([Message::Core(Input::Client(disconnected))]);
     }

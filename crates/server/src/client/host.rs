@@ -49,14 +49,33 @@ impl Host<'_> {
     #[cold]
     fn log_if_slow(&self, subject: &Subject<'_>, received_ms: i64, started_ms: i64) {
         let driver = &self.context.driver;
-        let limit_ms = self.context.settings.throttle.slow_request_ms;
+        let limit_ms = i64::from(self.context.settings.throttle.slow_request_ms);
         let answered_ms = driver.clock.mono_ms();
-        if (1..=answered_ms - received_ms).contains(&limit_ms.into())
-            && driver.slow_log.should_log(answered_ms)
-        {
+
+        let is_slow = limit_ms > 0 && answered_ms - received_ms >= limit_ms;
+        if is_slow && driver.slow_log.should_log(answered_ms) {
             let times = Timeline { received_ms, started_ms, answered_ms, ..Timeline::default() };
             driver.slow_log.log(self.client, subject, &times);
         }
+    }
+
+    /// The answer to a word, with the lines that `srvrcause` and `srvrdirs` add. `bytes` starts
+    /// with the word.
+    fn compose_answer(&self, word: Word, bytes: &[u8]) -> String {
+        let status = &self.context.status;
+        let address = self.client.peer.ip();
+        let mut answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
+
+        if bytes.starts_with(b"srvrcause") && status.whitelist.allows(word) {
+            answer += &explain_refusals(status, address);
+        }
+
+        let trusts_loopback =
+            self.context.settings.auth_policy.loopback_access != node::SessionAccess::None;
+        if bytes.starts_with(b"srvrdirs") && trusts_loopback && address.is_loopback() {
+            answer += &describe_directories(status);
+        }
+        answer
     }
 }
 
@@ -93,18 +112,24 @@ impl ConnectionHost for Host<'_> {
 
     fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
         let driver = &*self.context.driver;
+
+        // The read lock is held until the replies are in the outbox. Otherwise a watch event could
+        // overtake the reply to the read that has set the watch.
         let mut locked_ms = None;
-        let mut suspect = None;
         let replica = driver.shared.replica.try_read().unwrap_or_else(|| {
             let replica = driver.shared.replica.read();
             locked_ms = Some(driver.clock.mono_ms());
             replica
         });
+
         // Only a read that has waited for the lock, or is large, is worth a look at the clock.
+        let mut suspect = None;
         let mut suspect_bytes = if locked_ms.is_some() { 0 } else { LARGE_REQUEST_BYTES };
+
         let mut outbox = self.client.outbox.lock();
         let mut stats = self.client.stats.lock();
         let WorkerContext { recorder, sampler, received, reply_bytes, .. } = &mut *self.worker;
+
         let mut count = 0;
         let unsent_before = outbox.unsent_bytes();
         outbox.append(recorder, |out| {
@@ -115,10 +140,14 @@ impl ConnectionHost for Host<'_> {
                     record_read(recorder, body, bytes);
                 }
                 count += 1;
-                let bytes = body.len() + out.len() - std::mem::replace(&mut end, out.len());
+
+                let bytes = body.len() + out.len() - end;
+                end = out.len();
                 if bytes >= suspect_bytes && answered.op != OpCode::Ping {
-                    (suspect, suspect_bytes) = (Some((answered, body)), bytes);
+                    suspect = Some((answered, body));
+                    suspect_bytes = bytes;
                 }
+
                 stats.record_responses(&[answered], answered.received_ms);
                 recorder.count_requests(answered.op, 1);
                 if let Some(weight) = sampler.pick(answered.received_ms) {
@@ -127,12 +156,15 @@ impl ConnectionHost for Host<'_> {
                 }
             }
         });
+
         *reply_bytes = outbox.unsent_bytes().saturating_sub(unsent_before);
         stats.received += count;
         recorder.direct_reads_answered(count);
         if driver.links.is_some() {
             recorder.sample(Summary::ReadCommitProcIssued, count);
         }
+
+        // Writes wait for these locks, so they are released before anything is logged.
         drop((stats, outbox, replica));
         if let Some((Completion { op, received_ms, .. }, body)) = suspect {
             let subject =
@@ -153,23 +185,27 @@ impl ConnectionHost for Host<'_> {
             self.client.stats.lock().begin_timing(TimedRequest { xid, op, received, weight });
             attribute(self.context, self.client, op, body, weight);
         }
+
         self.worker.enqueue(&self.context.driver, Message::Core(Input::Client(input)));
     }
 
     fn close(&mut self, error: Option<ClientError<'_>>) {
         self.client.outbox.lock().close();
         let Some(error) = error else { return };
+
         let peer = self.client.peer;
         let session = self.client.state.session();
         self.worker.recorder.refused(refusal_of(&error));
         match &error {
             ClientError::AuthFailed(scheme, _) | ClientError::TooManyIdentities(scheme) => {
                 self.context.services.auth_failed.fetch_add(1, Ordering::Relaxed);
-                return tracing::warn!(peer = %peer.ip(), scheme, %error, "closing the connection");
+                tracing::warn!(peer = %peer.ip(), scheme, %error, "closing the connection");
+                return;
             }
             ClientError::WrongEnsemble => {
                 self.worker.recorder.add(Counter::EnsembleAuthFail, 1);
-                return tracing::warn!(%peer, "closing a client that expects another ensemble");
+                tracing::warn!(%peer, "closing a client that expects another ensemble");
+                return;
             }
             ClientError::SaslFailed(_) | ClientError::AuthRequired | ClientError::AuthTimedOut => {
                 self.context.services.auth_failed.fetch_add(1, Ordering::Relaxed);
@@ -177,6 +213,7 @@ impl ConnectionHost for Host<'_> {
             ClientError::TooLarge(_) => self.worker.recorder.add(Counter::LargeRequestsRejected, 1),
             _ => {}
         }
+
         let phrase = matches!(error, ClientError::BadFrame(_)).then_some("Len error");
         tracing::warn!(%peer, %session, %error, phrase, "closing the connection");
     }
@@ -197,52 +234,52 @@ impl ConnectionHost for Host<'_> {
         let Some(word) = bytes.first_chunk().and_then(|code| Word::from_code(*code)) else {
             return WordMatch::None;
         };
+
         // The mask follows `stmk` and may arrive later. If `stmk` is not whitelisted, reply at once.
         let status = &self.context.status;
         if word == Word::Stmk && status.whitelist.allows(word) && bytes.len() < 12 {
             return WordMatch::Incomplete;
         }
+
         self.on_event(ConnectionEvent::PacketReceived);
         if is_slow_word(status, word, &bytes[4..]) {
             tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), word));
             return WordMatch::Deferred;
         }
-        let mut answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
-        if bytes.starts_with(b"srvrcause") && status.whitelist.allows(word) {
-            answer += &explain_refusals(status, self.client.peer.ip());
-        }
-        let is_trusted =
-            self.context.settings.auth_policy.loopback_access != node::SessionAccess::None;
-        if bytes.starts_with(b"srvrdirs") && is_trusted && self.client.peer.ip().is_loopback() {
-            answer += &describe_directories(status);
-        }
+
+        let answer = self.compose_answer(word, bytes);
         append_answer(self.client, &self.worker.recorder, answer);
         WordMatch::Answered
     }
 
     fn delay_session_ms(&mut self, identities: &[wire::Id<'static>]) -> Option<i64> {
-        if let Some(operator) = identities.iter().find(|it| it.scheme() == node::LOCAL_SCHEME) {
+        if let Some(operator) = identities.iter().find(|id| id.scheme() == node::LOCAL_SCHEME) {
             tracing::info!(user = operator.name(), "opening a session for a local operator");
         }
+
         let limits = &self.context.services.limits;
         let address = self.client.peer.ip();
         let now_ms = self.now_ms();
-        Some(limits.table.lock().schedule_session(address, identities, now_ms)? - now_ms)
+        let start_ms = limits.table.lock().schedule_session(address, identities, now_ms)?;
+        Some(start_ms - now_ms)
     }
 
     fn admit_handshake(&mut self, handshake: &Handshake) -> bool {
         let driver = &self.context.driver;
         let recorder = &self.worker.recorder;
         let is_new = handshake.session == SessionId::NONE;
+
         let random = f64::from((random_seed() >> 32) as u32) / 2f64.powi(32);
         let mut throttle = self.context.services.throttle.lock();
         let kind = if is_new { self.context.new_session } else { ConnectKind::Renew };
+
         // Attempts during an election are refused anyway. They must not use up the tokens that
         // the same clients need once there is a leader.
         if *driver.mode.borrow() == ServerMode::Looking {
             recorder.add(Counter::CnxnClosedWithoutZkServerRunning, 1);
             recorder.refused(Refusal::NotServing);
         } else if self.client.peer == operators::ADDRESS {
+            // An operator must get in during an incident, when the limits are reached (C-226).
             return true;
         } else if is_new && driver.memory.has_excess_sessions.load(Ordering::Relaxed) {
             recorder.refused(Refusal::Memory);
@@ -256,8 +293,10 @@ impl ConnectionHost for Host<'_> {
             tracing::warn!(%peer, "closing the connection: too many clients connect at once");
             return false;
         }
+
         recorder.sample(Summary::ConnectionTokenDeficit, throttle.deficit());
         drop(throttle);
+
         self.context.services.busiest.lock().record_handshake(self.client.peer.ip(), self.now_ms());
         recorder.add(Counter::ConnectionRequestCount, 1);
         recorder.add(Counter::ConnectionRevalidateCount, u64::from(!is_new));
@@ -308,9 +347,12 @@ fn describe_directories(status: &StatusCollector) -> String {
 
 fn append_answer(client: &ConnectionHandle, recorder: &Recorder, answer: String) {
     // A word is the first input of its connection, so a long answer needs no copy.
-    client.outbox.lock().append_raw(recorder, |out| match out.is_empty() {
-        true => *out = answer.into_bytes(),
-        false => out.extend_from_slice(answer.as_bytes()),
+    client.outbox.lock().append_raw(recorder, |out| {
+        if out.is_empty() {
+            *out = answer.into_bytes();
+        } else {
+            out.extend_from_slice(answer.as_bytes());
+        }
     });
 }
 

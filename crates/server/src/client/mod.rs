@@ -1,5 +1,12 @@
 //! The client port: accepts connections, and runs a task for each around the `ClientConnection` of
 //! `node`, which has the protocol.
+//!
+//! # Modules
+//! - `acceptor`: enforces the connection limits, and deals connections out to the I/O threads.
+//! - `secure`, `operators`, `startup_port`: TLS handshakes, the local socket, and early clients.
+//! - `connection`: the task that moves bytes between a socket and the protocol.
+//! - `host`, `limits`, `large_lists`: the server's services for the protocol.
+//! - `scheduler`, `timer`: decide when a connection's task runs.
 
 pub(crate) mod acceptor;
 pub(crate) mod connection;

@@ -38,16 +38,18 @@ pub(crate) async fn accept(
             accepted = listener.accept() => accepted,
             () = closing(&mut stage) => return,
         };
-        if let Err(error) = &accepted
-            && error.kind() == ErrorKind::PermissionDenied
-        {
-            tracing::warn!(%error, "refused a local user who is no operator");
-            continue;
-        }
-        let Ok((socket, peer)) = accepted else {
-            tokio::time::sleep(ACCEPT_RETRY).await;
-            continue;
+        let (socket, peer) = match accepted {
+            Ok(accepted) => accepted,
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                tracing::warn!(%error, "refused a local user who is no operator");
+                continue;
+            }
+            Err(_) => {
+                tokio::time::sleep(ACCEPT_RETRY).await;
+                continue;
+            }
         };
+
         if !peer.is_own_user_or_root() {
             tracing::warn!(
                 uid = peer.uid,
@@ -60,12 +62,10 @@ pub(crate) async fn accept(
             tracing::warn!(uid = peer.uid, "too many connections of local operators");
             continue;
         };
+
         let operator = Some(name_of_user(peer.uid));
-        if worker
-            .send(Accepted { socket, peer: ADDRESS, permit, secure: None, operator })
-            .await
-            .is_err()
-        {
+        let accepted = Accepted { socket, peer: ADDRESS, permit, secure: None, operator };
+        if worker.send(accepted).await.is_err() {
             return;
         }
     }

@@ -57,9 +57,13 @@ impl Scheduler {
         self.spent += took;
         let cost = || u32::try_from(took.as_nanos()).unwrap_or(u32::MAX).into();
         let next = needs_more.map(|waker| self.queue.push(waker.clone(), cost(), ticket));
+
+        // Queued connections are woken one at a time. If all were woken at once, their turns could
+        // run past the end of the round.
         if ticket.is_some() && self.spent < ROUND {
             self.wake_next();
         }
+
         if self.is_contended()
             && let Some(task) = self.idle_task.take()
         {
@@ -74,6 +78,7 @@ impl Scheduler {
         if self.is_contended() {
             return Poll::Ready(());
         }
+
         self.idle_task = Some(cx.waker().clone());
         Poll::Pending
     }

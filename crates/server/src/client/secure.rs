@@ -70,36 +70,47 @@ impl SecurePort {
             metrics.refused(Refusal::HandshakeTimeout);
             return None;
         };
+
         // Health probes connect and disconnect without a byte, so that is no failed handshake.
-        let result = match is_tls.ok()? {
-            false if self.is_unified => return Some(Transport::Plain(socket)),
-            false => Err(io::Error::other("the client does not speak TLS")),
-            true => {
-                let pending = services.tls.handshakes.fetch_add(1, Ordering::Relaxed);
-                let _in_progress = InProgress(&services.tls.handshakes);
-                let time_left = deadline.saturating_duration_since(Instant::now());
-                let Some(_permit) = self.acquire_permit(pending).await else {
-                    metrics.add(Counter::TlsHandshakeExceeded, 1);
-                    metrics.refused(Refusal::TlsHandshakeLimit);
-                    tracing::warn!(%peer, "closing the connection: too many TLS handshakes at once");
-                    return None;
-                };
-                let accepted = timeout(time_left, self.endpoint.accept(socket)).await;
-                accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-            }
+        let is_tls = is_tls.ok()?;
+        if !is_tls && self.is_unified {
+            return Some(Transport::Plain(socket));
+        }
+
+        let result = if is_tls {
+            let pending = services.tls.handshakes.fetch_add(1, Ordering::Relaxed);
+            let _in_progress = InProgress(&services.tls.handshakes);
+
+            // Measured first, so that the wait for a permit does not use up the client's time.
+            let time_left = deadline.saturating_duration_since(Instant::now());
+            let Some(_permit) = self.acquire_permit(pending).await else {
+                metrics.add(Counter::TlsHandshakeExceeded, 1);
+                metrics.refused(Refusal::TlsHandshakeLimit);
+                tracing::warn!(%peer, "closing the connection: too many TLS handshakes at once");
+                return None;
+            };
+
+            let accepted = timeout(time_left, self.endpoint.accept(socket)).await;
+            accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+        } else {
+            Err(io::Error::other("the client does not speak TLS"))
         };
-        let failed = |error: &io::Error| {
-            metrics.add(Counter::UnsuccessfulHandshake, 1);
-            metrics.refused(Refusal::TlsHandshakeFailed);
-            services.auth_failed.fetch_add(tls::is_auth_failure(error).into(), Ordering::Relaxed);
-            let cause = tls::describe_failure(error);
-            if services.tls.failures.should_log(peer.ip(), &cause) {
-                tracing::warn!(%peer, %cause, "TLS handshake failed");
-            }
-        };
-        let stream = result.inspect_err(failed).ok()?;
+
+        let stream =
+            result.inspect_err(|error| record_failure(error, peer, services, metrics)).ok()?;
         services.tls.failures.record_success(peer.ip());
         stream.end_records_with_frames();
         Some(Transport::Tls(stream))
+    }
+}
+
+fn record_failure(error: &io::Error, peer: SocketAddr, services: &Services, metrics: &Metrics) {
+    metrics.add(Counter::UnsuccessfulHandshake, 1);
+    metrics.refused(Refusal::TlsHandshakeFailed);
+    services.auth_failed.fetch_add(tls::is_auth_failure(error).into(), Ordering::Relaxed);
+
+    let cause = tls::describe_failure(error);
+    if services.tls.failures.should_log(peer.ip(), &cause) {
+        tracing::warn!(%peer, %cause, "TLS handshake failed");
     }
 }

@@ -51,6 +51,7 @@ impl StartupPort {
         let (stop, stopped) = watch::channel(());
         let mut unclassified = JoinSet::new();
         let mut waiting = Vec::new();
+
         let result = loop {
             tokio::select! {
                 biased;
@@ -67,6 +68,9 @@ impl StartupPort {
                 }
             }
         };
+
+        // The remaining tasks now return their connections, so a silent client cannot delay the
+        // start.
         drop(stop);
         waiting.extend(unclassified.join_all().await.into_iter().flatten());
         (result, waiting)
@@ -85,6 +89,7 @@ impl StartupPort {
                 Err(_) => None,
             },
         };
+
         let answer = match word {
             Some(Word::Ruok) if !self.is_loaded && !is_liveness_probe(&socket).await => {
                 return Some((socket, peer));
@@ -96,6 +101,7 @@ impl StartupPort {
             Some(_) => four_letter::NOT_SERVING.to_owned(),
             None => return None,
         };
+
         // Closing a socket with unread bytes would reset it, and the answer could be lost.
         socket.read(&mut [0; 64]).await.ok().filter(|&length| length > 0)?;
         socket.write_all(answer.as_bytes()).await.ok()?;

@@ -13,7 +13,7 @@ use crate::clock::Clock;
 pub(super) struct WakeTimer(Option<Box<(i64, Pin<Box<Sleep>>)>>);
 
 impl WakeTimer {
-    /// Has the task woken at `wake_ms` or earlier.
+    /// Makes the runtime wake the task at `wake_ms` or earlier.
     #[inline]
     pub(super) fn set(&mut self, cx: &mut Context<'_>, wake_ms: Option<i64>, clock: Clock) {
         if let Some(wake_ms) = wake_ms {
@@ -31,6 +31,8 @@ impl WakeTimer {
             Box::new((wake_ms, Box::pin(sleep(wait))))
         });
 
+        // A timer that is already due wakes no task. Yielding does, but lets the runtime poll its
+        // sockets first, which a task that wakes itself would delay.
         if timer.1.as_mut().poll(cx).is_ready() {
             let _ = pin!(tokio::task::yield_now()).poll(cx);
         }

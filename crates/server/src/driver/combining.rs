@@ -37,8 +37,10 @@ pub(super) trait Combiner {
             if !self.has_messages() {
                 return;
             }
+
             if self.is_out_of_time(&turns) {
-                return self.wake_io_thread(true);
+                self.wake_io_thread(true);
+                return;
             }
         }
     }

@@ -67,6 +67,7 @@ impl Compactor {
     fn is_due(&mut self, driver: &Driver) -> bool {
         let memory = &driver.memory;
         let Some(used_bytes) = memory.used_bytes() else { return false };
+
         let replica = driver.shared.replica.read();
         let zxid = replica.tree.last_zxid();
         let live_bytes = tree_bytes(&replica.tree) + replica.tree.pre_image_bytes();
@@ -77,6 +78,7 @@ impl Compactor {
         if !memory.is_nearly_full_at(used_bytes) {
             return false;
         }
+
         // The log that was replayed at the start may have left holes.
         let Some(last) = &mut self.last else { return true };
 
@@ -109,6 +111,7 @@ fn compact(driver: &Driver) -> Pass {
 
     let mut compaction = Compaction::default();
     let step_bytes = MemoryBudget::COMPACTION_STEP.bytes();
+    // The write lock is released before each pause, because its guard ends with the condition.
     while compaction.step(&mut driver.shared.replica.write().tree, step_bytes) {
         thread::sleep(PAUSE);
     }

@@ -66,6 +66,8 @@ impl DriverShell<'_> {
             if !is_sampled {
                 recorder.request_timed(op, Duration::from_millis(latency_ms), count);
             }
+
+            // A timed request is taken even if it is not sampled, or it would block the later ones.
             for timed in run.iter().filter_map(|answered| stats.take_timed(*answered)) {
                 if is_sampled {
                     recorder.request_timed(op, timed.received.elapsed(), timed.weight);

@@ -18,16 +18,20 @@ impl Driver {
     pub(crate) fn enforce_memory_limits(&self) {
         let pre_image_bytes = self.shared.replica.read().tree.pre_image_bytes();
         let is_critical = self.memory.measure(pre_image_bytes);
-        if let Some(links) = self.links.as_ref().filter(|_| is_critical)
+
+        if is_critical
+            && let Some(links) = &self.links
             && self.lock().engine.core.mode() == ServerMode::Leading
         {
             links.close_lagging(pre_image_bytes);
         }
         self.enforce_output_limit();
+
         let has_excess = is_critical && self.has_excess_connections();
         self.memory.has_excess_connections.store(has_excess, Ordering::Relaxed);
         let has_excess = is_critical && self.has_excess_sessions();
         self.memory.has_excess_sessions.store(has_excess, Ordering::Relaxed);
+
         self.evict_watchers("closing client with too many watches on missing paths", |watches| {
             watches.largest_watchers(MemoryBudget::MISSING_PATH_WATCHES.bytes())
         });
@@ -54,6 +58,7 @@ impl Driver {
         let selected = self.shared.replica.read().watches.with(|watches| select(watches));
         for conn in selected {
             let Some(client) = self.lock().clients.get(&conn).cloned() else { continue };
+
             // Disconnect first, so that the client cannot read a change whose watch event it
             // missed.
             evict(&client, reason);
@@ -67,19 +72,28 @@ impl Driver {
     /// lock may be held.
     pub(crate) fn enforce_output_limit(&self) {
         let output = &self.memory.output;
-        let bytes = self.memory.output.bytes();
+        let bytes = output.bytes();
         if bytes <= MemoryBudget::OUTPUT_UNDER_PRESSURE.bytes() {
             return;
         }
+
         let bytes_max = MemoryBudget::TOTAL_OUTPUT.bytes().min(bytes);
-        if bytes == bytes_max && !headroom::is_exhausted() {
+        let is_within_budget = bytes == bytes_max;
+        if is_within_budget && !headroom::is_exhausted() {
             return;
         }
+
         let clients: Vec<_> = self.lock().clients.values().cloned().collect();
-        let lagging = clients.iter().filter_map(|it| Some((it.outbox.lock().lagging_since()?, it)));
-        let mut lagging: Vec<_> = lagging.collect();
+        let mut lagging: Vec<_> = clients
+            .iter()
+            .filter_map(|client| Some((client.outbox.lock().lagging_since()?, client)))
+            .collect();
         lagging.sort_unstable_by_key(|(since, _)| *since);
-        for (_, client) in lagging.iter().take_while(|_| output.bytes() > bytes_max / 4 * 3) {
+
+        for (_, client) in lagging {
+            if output.bytes() <= bytes_max / 4 * 3 {
+                break;
+            }
             evict(client, "closing slow client");
             self.metrics.refused(Refusal::SlowClient);
         }

@@ -32,12 +32,16 @@ impl FlushQueue {
 
     /// Flushes one batch of connections. Returns false if the queue was empty.
     pub(crate) fn flush_batch(&self) -> bool {
+        // The lock ends before the flushes, so that other threads can take batches meanwhile.
         let batch: Vec<_> = {
             let mut clients = self.0.lock();
             let len = clients.len().min(BATCH);
             clients.drain(..len).collect()
         };
-        batch.iter().for_each(|client| client.flush());
+
+        for client in &batch {
+            client.flush();
+        }
         !batch.is_empty()
     }
 }

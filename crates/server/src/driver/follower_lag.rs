@@ -66,7 +66,9 @@ impl FollowerLag {
         {
             to.sample_set(SummarySet::AckLatency, &progress.key, elapsed(at_ms, now_ms));
         }
-        (progress.acked, progress.is_synced) = (progress.acked.max(zxid), true);
+
+        progress.acked = progress.acked.max(zxid);
+        progress.is_synced = true;
     }
 
     /// Samples a follower's lag, in place of Java's packet queue (C-043).
@@ -83,10 +85,12 @@ impl FollowerLag {
 
     /// `None` unless the server is synchronized.
     pub(crate) fn lag(&self, server: ServerId, now_ms: i64) -> Option<Lag> {
-        let acked = self.servers.get(&server).filter(|it| it.is_synced)?.acked;
+        let acked = self.servers.get(&server).filter(|progress| progress.is_synced)?.acked;
         let Some((_, at_ms)) = first_after(&self.proposed, acked) else {
             return Some(Lag { txns: 0, age_ms: 0 });
         };
+
+        // The difference of two zxids counts transactions only within one epoch.
         let last = self.last();
         let txns = last.0.abs_diff(acked.max(last.epoch().start_zxid()).0);
         Some(Lag { txns, age_ms: elapsed(at_ms, now_ms) })

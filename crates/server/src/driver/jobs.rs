@@ -48,6 +48,7 @@ impl JobQueue {
         // The receiver is gone during shutdown.
         let Err(TrySendError::Full(job)) = self.sender.try_send(job) else { return };
         tracing::error!("background job queue full; a link to a peer must be opened again");
+
         if let BackgroundJob::SyncLearner { view, .. } = job {
             // Ending the view takes the replica's write lock, and the caller may hold the read lock.
             let shared = self.shared.clone();

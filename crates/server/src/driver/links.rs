@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use base::ServerId;
 use engine::{Attempt, Inbox, LinkTable};
-use node::zab::{ElectionCause, Input, KEEPALIVE, Notification, Packet, PeerFault, StepDownReason};
+use node::zab::{
+    ElectionCause, Input, KEEPALIVE, Membership, Notification, Packet, PeerFault, StepDownReason,
+};
 use node::{Effect, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
@@ -51,20 +53,20 @@ impl PeerLinks {
         if let Some(pending) = &view.borrow().membership.pending {
             log_pending(me, pending);
         }
-        let (table, lingering, left, followed, votes, transfer, diffs, snaps) = Default::default();
+
         PeerLinks {
             me,
             identity: Mutex::default(),
-            table,
-            lingering,
-            left,
+            table: Mutex::default(),
+            lingering: Mutex::default(),
+            left: Condvar::new(),
             view,
-            followed,
-            votes,
+            followed: watch::Sender::new(None),
+            votes: Mutex::default(),
             jobs,
-            transfer,
-            diffs,
-            snaps,
+            transfer: Arc::default(),
+            diffs: Transfers::default(),
+            snaps: Transfers::default(),
         }
     }
 
@@ -114,27 +116,18 @@ impl PeerLinks {
     fn update<R>(&self, change: impl FnOnce(&mut LinkTable<Arc<Link>>) -> R) -> R {
         let mut table = self.table.lock();
         let result = change(&mut table);
-        table.take_dropped().into_iter().for_each(|(_, link)| link.close());
+
+        for (_, link) in table.take_dropped() {
+            link.close();
+        }
         result
     }
 
     /// Executes an effect of the core, if it concerns other members.
     pub(crate) fn execute(&self, effect: Effect) {
         match effect {
-            Effect::Notify(to, notification) => {
-                let mut votes = self.votes.lock();
-                // The task of a new member may not run yet.
-                if votes.contains_key(&to) || self.view.borrow().is_listed(to) {
-                    votes.entry(to).or_default().send_replace(Some(notification));
-                }
-            }
-            Effect::MembershipChanged(membership) => {
-                let mut votes = self.votes.lock();
-                self.view.send_modify(|view| {
-                    view.update(self.me, membership);
-                    votes.retain(|server, vote| view.is_listed(*server) || !vote.is_closed());
-                });
-            }
+            Effect::Notify(to, notification) => self.send_vote(to, notification),
+            Effect::MembershipChanged(membership) => self.set_membership(membership),
             Effect::AwaitingQuorum { config, reported_by } => {
                 log_awaited_quorum(self.me, &config, reported_by);
             }
@@ -146,15 +139,10 @@ impl PeerLinks {
                 let attempt = self.update(LinkTable::begin_attempt);
                 self.jobs.push(BackgroundJob::Connect(leader, attempt));
             }
-            Effect::Disconnect(peer, fault) => {
-                if self.update(|table| table.disconnect(peer))
-                    && let Some(fault) = fault
-                {
-                    tracing::warn!(server = peer.0, "disconnected peer: {}", describe_fault(fault));
-                }
-            }
+            Effect::Disconnect(peer, fault) => self.disconnect(peer, fault),
             Effect::Send(to, message) => self.send(to, &message),
             Effect::SendSnapshot { to, since, is_in_epoch, view } => {
+                // The job is queued even without a link, because it must end the view.
                 let to = self.link_to(to).map(|link| link.begin_sync());
                 self.jobs.push(BackgroundJob::SyncLearner { to, since, is_in_epoch, view: *view });
             }
@@ -174,15 +162,7 @@ impl PeerLinks {
                     | StepDownReason::ZxidRollover,
                 )
                 | ElectionCause::Restore,
-            )) => {
-                // The last packets name the successor, or complete its log.
-                let mut table = self.table.lock();
-                table.disconnect_all();
-                let links = table.take_dropped();
-                links.iter().for_each(|(_, link)| link.close_after_flush());
-                *self.lingering.lock() =
-                    links.iter().map(|(_, link)| Arc::downgrade(link)).collect();
-            }
+            )) => self.close_all_after_flush(),
             Effect::StartElection(_) => self.update(LinkTable::disconnect_all),
             Effect::DropTree(_)
             | Effect::StartServing(..)
@@ -193,30 +173,60 @@ impl PeerLinks {
         }
     }
 
-    fn send(&self, to: ServerId, peer_message: &PeerMessage) {
-        if let PeerMessage::Zab(Packet::Rejected(end)) = peer_message {
-            tracing::error!(
-                server = to.0,
-                leader_zxid = %end,
-                "rejected a member that is ahead of the leader: it has history that this quorum \
-                 lacks, as after a restore from backup; stop it and run `rookeeper recover resync`, \
-                 or it may win a later election if it is not quarantined"
-            );
+    fn send_vote(&self, to: ServerId, notification: Notification) {
+        let mut votes = self.votes.lock();
+
+        // The task of a new member may not run yet.
+        if votes.contains_key(&to) || self.view.borrow().is_listed(to) {
+            votes.entry(to).or_default().send_replace(Some(notification));
         }
-        if *peer_message == PeerMessage::Resync {
-            tracing::warn!(server = to.0, "told a member with a digest mismatch to resync");
+    }
+
+    /// Publishes the membership, and forgets the votes for non-members that no task will send.
+    fn set_membership(&self, membership: Membership) {
+        let mut votes = self.votes.lock();
+        self.view.send_modify(|view| {
+            view.update(self.me, membership);
+            votes.retain(|server, vote| view.is_listed(*server) || !vote.is_closed());
+        });
+    }
+
+    fn disconnect(&self, peer: ServerId, fault: Option<PeerFault>) {
+        let had_link = self.update(|table| table.disconnect(peer));
+        if had_link && let Some(fault) = fault {
+            tracing::warn!(server = peer.0, "disconnected peer: {}", describe_fault(fault));
         }
-        if let Some(link) =
-            self.link_to(to).filter(|link| !peer_message.is_extension() || link.has_extensions())
-        {
-            link.append(|out| peer_message.write(self.me, out));
-            match peer_message {
-                PeerMessage::Zab(Packet::Ping(_)) => {
-                    link.set_keepalive(self.me, Packet::Ping(KEEPALIVE))
-                }
-                PeerMessage::Pong(..) => link.set_keepalive(self.me, Packet::Pong(KEEPALIVE)),
-                _ => {}
+    }
+
+    /// Ends the links for a hand-over. Their last packets must still be sent, because they name the
+    /// successor or complete its log.
+    fn close_all_after_flush(&self) {
+        let mut table = self.table.lock();
+        table.disconnect_all();
+
+        let links = table.take_dropped();
+        for (_, link) in &links {
+            link.close_after_flush();
+        }
+        *self.lingering.lock() = links.iter().map(|(_, link)| Arc::downgrade(link)).collect();
+    }
+
+    fn send(&self, to: ServerId, message: &PeerMessage) {
+        log_divergence(to, message);
+
+        // A Java peer does not know the packets of Rookeeper's extensions.
+        let Some(link) = self.link_to(to) else { return };
+        if message.is_extension() && !link.has_extensions() {
+            return;
+        }
+
+        link.append(|out| message.write(self.me, out));
+        match message {
+            PeerMessage::Zab(Packet::Ping(_)) => {
+                link.set_keepalive(self.me, Packet::Ping(KEEPALIVE));
             }
+            PeerMessage::Pong(..) => link.set_keepalive(self.me, Packet::Pong(KEEPALIVE)),
+            _ => {}
         }
     }
 
@@ -231,12 +241,16 @@ impl PeerLinks {
 
     /// Flushes all links.
     pub(crate) fn flush(&self) {
-        self.admitted().iter().for_each(|link| link.flush());
+        for link in &self.admitted() {
+            link.flush();
+        }
     }
 
     /// Frees the memory that lagging learners take.
     pub(crate) fn close_lagging(&self, pre_image_bytes: usize) {
-        self.admitted().iter().for_each(|link| link.close_if_lagging(pre_image_bytes));
+        for link in &self.admitted() {
+            link.close_if_lagging(pre_image_bytes);
+        }
     }
 
     /// Waits until the core has left the ensemble or the timeout passes, then closes all links.
@@ -250,7 +264,9 @@ impl PeerLinks {
     pub(crate) fn wait_for_lingering(&self, timeout: Duration) {
         let links = std::mem::take(&mut *self.lingering.lock());
         let deadline = Instant::now() + timeout;
-        links.iter().filter_map(Weak::upgrade).for_each(|link| link.wait_until_closed(deadline));
+        for link in links.iter().filter_map(Weak::upgrade) {
+            link.wait_until_closed(deadline);
+        }
     }
 
     /// Closes all links for shutdown and refuses new ones.
@@ -328,6 +344,23 @@ impl PeerLinks {
         if table.handle_ended(link.peer, link) {
             inbox.put([PeerInput::Zab(Input::Disconnected(link.peer)).into()]);
         }
+    }
+}
+
+/// Logs a message that tells a member that its data differs from the leader's.
+fn log_divergence(to: ServerId, message: &PeerMessage) {
+    match message {
+        PeerMessage::Zab(Packet::Rejected(end)) => tracing::error!(
+            server = to.0,
+            leader_zxid = %end,
+            "rejected a member that is ahead of the leader: it has history that this quorum \
+             lacks, as after a restore from backup; stop it and run `rookeeper recover resync`, \
+             or it may win a later election if it is not quarantined"
+        ),
+        PeerMessage::Resync => {
+            tracing::warn!(server = to.0, "told a member with a digest mismatch to resync");
+        }
+        _ => {}
     }
 }
 

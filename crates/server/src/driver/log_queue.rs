@@ -52,6 +52,9 @@ impl LogQueue {
     /// if none is written.
     pub(crate) fn request_snapshot(&self) -> oneshot::Receiver<SnapshotFile> {
         let (sender, receiver) = oneshot::channel();
+
+        // The request is set under the queue's lock. Otherwise it could arrive between the disk
+        // thread's check and its wait, and the wake-up would be lost.
         self.update(|_| *self.snapshot_request.lock() = Some(sender));
         receiver
     }
@@ -99,16 +102,18 @@ impl LogQueue {
     pub(crate) fn take(&self, timeout: Option<Duration>) -> Option<Work> {
         let mut queue = self.lock();
         queue.is_worker_waiting = true;
+
         let waits = |queue: &mut DiskQueue| queue.peek().is_none() && !queue.is_closed();
         match timeout {
             Some(timeout) => _ = self.changed.wait_while_for(&mut queue, waits, timeout),
             None => {
                 // The disk thread checks its files even if no work arrives.
                 let timeout = Duration::from_millis(engine::DiskWorker::FILE_CHECK_MS.into());
-                let waits = |it: &mut DiskQueue| waits(it) && !self.has_snapshot_request();
+                let waits = |queue: &mut DiskQueue| waits(queue) && !self.has_snapshot_request();
                 self.changed.wait_while_for(&mut queue, waits, timeout);
             }
         }
+
         queue.take()
     }
 
@@ -123,6 +128,7 @@ impl LogQueue {
                 && !queue.has_ops()
                 && !queue.is_closed()
         };
+
         self.changed.wait_while_for(&mut queue, waits, timeout);
         queue.arrived()
     }
@@ -134,7 +140,7 @@ impl LogQueue {
         self.has_written.wait_while_for(&mut queue, |queue| queue.progress().1 < pushed, timeout);
     }
 
-    /// Wakes those who wait for an fsync.
+    /// Wakes the threads and tasks that wait for an fsync.
     pub(crate) fn notify_written(&self) {
         self.has_written.notify_all();
         self.has_room.notify_waiters();

@@ -30,10 +30,12 @@ impl MembershipView {
     pub(super) fn update(&mut self, me: ServerId, new: Membership) {
         let old = std::mem::replace(&mut self.membership, new);
         let Membership { committed, pending } = &self.membership;
+
         if *committed != old.committed {
             let version = committed.version;
             let members = describe_members(committed);
             tracing::info!(myid = me.0, %version, members, "configuration activated");
+
             match committed.addresses.get(&me) {
                 Some(own) => self.own = own.clone(),
                 None => tracing::warn!(
@@ -43,7 +45,10 @@ impl MembershipView {
                 ),
             }
         }
-        if let Some(config) = pending.as_ref().filter(|_| *pending != old.pending) {
+
+        if *pending != old.pending
+            && let Some(config) = pending
+        {
             log_pending(me, config);
         }
     }

@@ -7,6 +7,16 @@
 //! - A thread that releases the lock checks the inbox again, or wakes a thread that does, so no
 //!   message is stranded (`combining.rs`).
 //! - Client outboxes and links are flushed after the lock is released.
+//!
+//! # Modules
+//! - `combining`: the rules by which threads hand over the lock.
+//! - `shell`, `monitor`: carry out the core's effects, and record its reports.
+//! - `links`, `membership`, `jobs`: the links to other members, and their background work.
+//! - `log_queue`, `flush_queue`, `restore`: pass work and results to other threads.
+//! - `timer`, `eviction`, `compactor`: the ticks, and the checks of memory.
+//! - `sessions/`: tells operators who the clients are.
+//! - `completions`, `turn_metrics`, `quorum_metrics`, `follower_lag`: the metrics.
+//! - `state_log`: the log lines about a member's state.
 
 mod combining;
 pub(crate) mod compactor;
@@ -111,6 +121,7 @@ impl Deref for StateGuard<'_> {
 
 impl Drop for StateGuard<'_> {
     fn drop(&mut self) {
+        // The lock is released first, or the turn would find it taken and strand the messages.
         self.state = None;
         self.driver.drive_after_reading();
     }
@@ -177,6 +188,7 @@ impl Driver {
             state_log: StateLog::new(clock.mono_ms()),
             audit,
         };
+
         Driver {
             inbox: Inbox::new(shared.backpressure.clone()),
             state: Mutex::new(state),
@@ -238,11 +250,13 @@ impl Driver {
     /// it wakes an I/O thread, unless the core is already running.
     pub(crate) fn on_persisted(&self, position: LogPosition) {
         self.inbox.put([Message::Core(Input::Persisted(position))]);
+
         let are_few = || {
             let load = self.shared.backpressure.load();
             load.requests < DISK_THREAD_REPLY_LIMIT && load.bytes < DISK_THREAD_BYTES_LIMIT
         };
         self.drive_or_hand_over(|| self.log.is_empty() && are_few());
+
         while self.log.is_empty() && self.flush_queue.flush_batch() {}
     }
 
@@ -254,6 +268,7 @@ impl Driver {
                 tokio::task::yield_now().await;
             }
             self.drive();
+
             while self.flush_queue.flush_batch() {
                 // Between flushes, give priority to new requests and to completed fsyncs.
                 tokio::task::yield_now().await;
@@ -266,17 +281,20 @@ impl Driver {
 
     /// Flushes the connections that a turn wrote to, sharing the work if there are many.
     fn flush_connections(&self, dirty: &mut Vec<Arc<ConnectionHandle>>) {
-        if FlushQueue::should_share(dirty) {
-            // Reverse the order: the reply to the writer was appended after all watch events.
-            self.flush_queue.extend(dirty.drain(..).rev());
-            // Wake all I/O threads. Flushing everything here would starve this thread's
-            // connections.
-            self.work_ready.notify_waiters();
-            // Also store a permit, for a thread that found no work and is about to wait.
-            self.work_ready.notify_one();
-        } else {
-            dirty.drain(..).for_each(|client| client.flush());
+        if !FlushQueue::should_share(dirty) {
+            for client in dirty.drain(..) {
+                client.flush();
+            }
+            return;
         }
+
+        // Reverse the order: the reply to the writer was appended after all watch events.
+        self.flush_queue.extend(dirty.drain(..).rev());
+
+        // Wake all I/O threads. Flushing everything here would starve this thread's connections.
+        self.work_ready.notify_waiters();
+        // Also store a permit, for a thread that found no work and is about to wait.
+        self.work_ready.notify_one();
     }
 
     /// Handles the queued messages, unless another thread holds the lock.
@@ -284,6 +302,8 @@ impl Driver {
         self.drive_while(|| true);
     }
 
+    /// Handles the inbox, and then applies what is committed. Adds the connections that got output
+    /// to `dirty`.
     fn run_turn(
         &self,
         state: &mut DriverState,
@@ -309,6 +329,7 @@ impl Driver {
             audit: audit.as_deref(),
             dirty,
         };
+
         let before = engine.core.pending_changes();
         let load = engine.handle_inbox(&self.inbox, now, shell);
         shell.record_completions();
@@ -316,20 +337,31 @@ impl Driver {
         if self.links.is_some() && engine.core.load().requests > 0 {
             shell.quorum_metrics.survey_queues(shell.clients, now.mono_ms, recorder);
         }
+
         let prepared = engine.core.pending_changes();
         engine.apply(now, shell);
         shell.record_completions();
         shell.turn.end_apply(&engine.core);
-        let left = engine.core.pending_changes();
-        let queued = prepared.max(left).saturating_sub(before);
-        recorder.add(Counter::OutstandingChangesQueued, queued as u64);
-        recorder.add(Counter::OutstandingChangesRemoved, prepared.saturating_sub(left) as u64);
+        count_pending_changes(recorder, before, prepared, engine.core.pending_changes());
+
         engine.update_backpressure(&self.inbox, shell);
-        let timeout_ms = engine.core.poll_timeout().unwrap_or(i64::MAX);
+        self.set_next_timeout(engine.core.poll_timeout().unwrap_or(i64::MAX));
+    }
+
+    /// Wakes the timer task only for an earlier timeout, which it would otherwise sleep through.
+    fn set_next_timeout(&self, timeout_ms: i64) {
         if timeout_ms < self.next_timeout_ms.swap(timeout_ms, Ordering::Relaxed) {
             self.timer_changed.notify_one();
         }
     }
+}
+
+/// Counts the changes that a turn has queued and removed, from the number that was pending before
+/// the turn, after its inbox, and at its end.
+fn count_pending_changes(recorder: &Recorder, before: usize, prepared: usize, left: usize) {
+    let queued = prepared.max(left).saturating_sub(before);
+    recorder.add(Counter::OutstandingChangesQueued, queued as u64);
+    recorder.add(Counter::OutstandingChangesRemoved, prepared.saturating_sub(left) as u64);
 }
 
 /// What a thread keeps from one of its turns to the next.
@@ -348,6 +380,7 @@ impl Combiner for Driver {
     }
 
     fn try_turn(&self, turns: &mut Turns) -> bool {
+        // Every write waits for this lock, so encryption and sending come after this block.
         {
             let Some(mut state) = self.state.try_lock() else { return false };
             let _deferred = DeferEncryption::on_this_thread();

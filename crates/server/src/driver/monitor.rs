@@ -58,16 +58,20 @@ impl Monitor for DriverShell<'_> {
 
     fn on_admission(&mut self, admission: Admission, waited_ms: i64) {
         let recorder = self.recorder;
-        let waited_ms = u64::try_from(waited_ms).unwrap_or(0);
         match admission {
-            Admission::Waiting => return recorder.add(Counter::RequestThrottleWaitCount, 1),
+            Admission::Waiting => {
+                recorder.add(Counter::RequestThrottleWaitCount, 1);
+                return;
+            }
             Admission::Dropped => {
                 recorder.refused(Refusal::StaleRequest);
-                return recorder.add(Counter::StaleRequestsDropped, 1);
+                recorder.add(Counter::StaleRequestsDropped, 1);
+                return;
             }
             Admission::LacksMemory => {
                 recorder.refused(Refusal::Memory);
-                return recorder.add(Counter::ThrottledOps, 1);
+                recorder.add(Counter::ThrottledOps, 1);
+                return;
             }
             Admission::TooLate => {
                 recorder.refused(Refusal::QueueTimeout);
@@ -76,7 +80,8 @@ impl Monitor for DriverShell<'_> {
             Admission::AdmittedStale => recorder.add(Counter::StaleRequests, 1),
             Admission::Admitted => {}
         }
-        self.turn.record_admitted(waited_ms);
+
+        self.turn.record_admitted(u64::try_from(waited_ms).unwrap_or(0));
     }
 
     fn on_session_expired(&mut self, session: SessionId, timeout_ms: i32) {
@@ -103,6 +108,7 @@ impl Monitor for DriverShell<'_> {
         replica: &Replica,
         local: &SessionTracker,
     ) -> Result<Vec<u8>, ErrorCode> {
+        // The answer reads the connections' statistics, which must include this turn's replies.
         self.record_completions();
         self.encode_answer(query, replica, local)
     }
@@ -121,7 +127,9 @@ impl Monitor for DriverShell<'_> {
 
     fn on_commit(&mut self, header: &TxnHeader) {
         self.writers.applied = header.zxid;
-        self.turn.record_commit(self.now.wall_ms.saturating_sub(header.time_ms).try_into().ok());
+
+        let age_ms = u64::try_from(self.now.wall_ms.saturating_sub(header.time_ms)).ok();
+        self.turn.record_commit(age_ms);
     }
 
     fn on_write_started(&mut self, write: &ClientWrite<'_>) {
@@ -167,6 +175,7 @@ impl Monitor for DriverShell<'_> {
 
     fn on_watches_fired(&mut self, event: EventType, watches: usize) {
         self.driver.has_progress.store(true, Ordering::Relaxed);
+
         let summary = match event {
             EventType::NodeCreated => Summary::NodeCreatedWatchCount,
             EventType::NodeDeleted => Summary::NodeDeletedWatchCount,

@@ -63,12 +63,14 @@ pub(crate) struct QuorumMetrics {
 impl QuorumMetrics {
     pub(crate) fn record_effect(&mut self, effect: &Effect, cx: &EffectContext<'_>) {
         let EffectContext { now_ms, recorder, .. } = *cx;
+
         match effect {
             Effect::StartElection(cause) => {
                 recorder.add(Counter::LookingCount, 1);
                 if *cause == Some(ElectionCause::SteppedDown(StepDownReason::QuorumLost)) {
                     recorder.add(Counter::QuitLeadingDueToDisloyalVoter, 1);
                 }
+
                 *self =
                     QuorumMetrics { looking_since_ms: Some(now_ms), ..QuorumMetrics::default() };
             }
@@ -82,37 +84,31 @@ impl QuorumMetrics {
                 self.syncing_since_ms = Some(now_ms);
                 sample_since(recorder, Summary::ElectionTime, self.looking_since_ms, now_ms);
             }
-            Effect::StartServing(mode, _) => {
-                self.is_leader = *mode == ServerMode::Leading;
-                self.is_follower = *mode == ServerMode::Following;
-                if self.is_leader {
-                    self.followers.track(cx.links.me);
-                }
-                let sync_summary = match mode {
-                    ServerMode::Following => Some(Summary::FollowerSyncTime),
-                    ServerMode::Observing => Some(Summary::ObserverSyncTime),
-                    ServerMode::Standalone
-                    | ServerMode::Looking
-                    | ServerMode::ReadOnly
-                    | ServerMode::Leading => None,
-                };
-                if let Some(summary) = sync_summary {
-                    sample_since(recorder, summary, self.syncing_since_ms, now_ms);
-                }
-                if *mode != ServerMode::ReadOnly {
-                    sample_since(recorder, Summary::UnavailableTime, self.looking_since_ms, now_ms);
-                    sample_since(
-                        recorder,
-                        Summary::LeaderUnavailableTime,
-                        self.looking_since_ms,
-                        now_ms,
-                    );
-                }
-            }
+            Effect::StartServing(mode, _) => self.record_serving(*mode, cx),
             Effect::Append(append) => self.record_append(append, now_ms, recorder),
             Effect::Send(to, PeerMessage::Zab(packet)) => self.record_sent(*to, packet, cx),
             _ => {}
         }
+    }
+
+    fn record_serving(&mut self, mode: ServerMode, cx: &EffectContext<'_>) {
+        self.is_leader = mode == ServerMode::Leading;
+        self.is_follower = mode == ServerMode::Following;
+        if self.is_leader {
+            self.followers.track(cx.links.me);
+        }
+
+        let sample = |summary, since_ms| sample_since(cx.recorder, summary, since_ms, cx.now_ms);
+        match mode {
+            ServerMode::Following => sample(Summary::FollowerSyncTime, self.syncing_since_ms),
+            ServerMode::Observing => sample(Summary::ObserverSyncTime, self.syncing_since_ms),
+            ServerMode::Standalone | ServerMode::Looking | ServerMode::Leading => {}
+            // The server still has no leader, so its unavailability has not ended.
+            ServerMode::ReadOnly => return,
+        }
+
+        sample(Summary::UnavailableTime, self.looking_since_ms);
+        sample(Summary::LeaderUnavailableTime, self.looking_since_ms);
     }
 
     fn record_append(&mut self, append: &AppendBatch, now_ms: i64, recorder: &Recorder) {
@@ -123,8 +119,10 @@ impl QuorumMetrics {
         {
             self.unsynced.push_back((last, time_ms));
         }
+
         if self.is_leader {
             recorder.add(Counter::ProposalCount, append.entries.len() as u64);
+
             // A leader without learners sends no commits, so the queue needs a bound.
             if self.proposed.len() == PROPOSED_MAX {
                 self.proposed.pop_front();
@@ -136,6 +134,7 @@ impl QuorumMetrics {
 
     fn record_sent(&mut self, to: ServerId, packet: &Packet<node::Entry>, cx: &EffectContext<'_>) {
         let EffectContext { now_ms, core, links, recorder } = *cx;
+
         match packet {
             Packet::Diff(_) | Packet::Trunc(_) => {
                 recorder.add(Counter::DiffCount, 1);
@@ -144,7 +143,8 @@ impl QuorumMetrics {
                 recorder.sample(Summary::InflightDiffCount, others + 1);
             }
             Packet::NewLeader(..) => {
-                self.followers.retain(|it| it == links.me || links.link_to(it).is_some());
+                self.followers
+                    .retain(|server| server == links.me || links.link_to(server).is_some());
                 self.followers.track(to);
             }
             // An observer acknowledges no proposals.
@@ -168,11 +168,13 @@ impl QuorumMetrics {
             Input::Peer(PeerInput::Message(from, PeerMessage::Zab(packet))) => match packet {
                 Packet::Proposal(_, txn) => {
                     to.add(Counter::LearnerProposalReceivedCount, 1);
-                    if let Some(time_ms) = timestamp(txn).filter(|_| self.is_follower) {
+                    if self.is_follower
+                        && let Some(time_ms) = timestamp(txn)
+                    {
                         sample_age(to, Summary::ProposalLatency, time_ms, now);
                     }
                 }
-                Packet::LearnerInfo(_) => self.followers.retain(|it| it != *from),
+                Packet::LearnerInfo(_) => self.followers.retain(|server| server != *from),
                 Packet::Ack(zxid) => self.followers.record_ack(*from, *zxid, now.mono_ms, to),
                 _ => {}
             },
@@ -183,15 +185,18 @@ impl QuorumMetrics {
             )) => {
                 to.add(Counter::RevalidateCount, 1);
             }
-            Input::Persisted(position) => {
-                let is_durable = |(last, _): &mut (Zxid, i64)| *last <= position.zxid;
-                while let Some((_, time_ms)) = self.unsynced.pop_front_if(is_durable) {
-                    sample_age(to, Summary::ProposalAckCreationLatency, time_ms, now);
-                }
-                self.followers.record_ack(me, position.zxid, now.mono_ms, to);
-            }
+            Input::Persisted(position) => self.record_persisted(position.zxid, me, now, to),
             _ => {}
         }
+    }
+
+    fn record_persisted(&mut self, zxid: Zxid, me: ServerId, now: Now, to: &Recorder) {
+        while let Some((_, time_ms)) = self.unsynced.pop_front_if(|(last, _)| *last <= zxid) {
+            sample_age(to, Summary::ProposalAckCreationLatency, time_ms, now);
+        }
+
+        // The leader sends itself no ACK, so its fsync counts as one.
+        self.followers.record_ack(me, zxid, now.mono_ms, to);
     }
 
     /// Samples the sessions' queues, if that is due. With many connections, it extrapolates.
@@ -200,12 +205,14 @@ impl QuorumMetrics {
             return;
         }
         self.next_survey_ms = now_ms + SURVEY_INTERVAL_MS;
+
         let lengths = clients.values().take(SURVEYED_MAX).map(|it| it.state.gate.in_flight());
         let mut pending = 0;
         for length in lengths.filter(|length| *length > 0) {
             to.sample(Summary::RequestsInSessionQueue, length as u64);
             pending += 1;
         }
+
         let pending = pending * clients.len() / clients.len().min(SURVEYED_MAX);
         to.sample(Summary::PendingSessionQueueSize, pending as u64);
     }

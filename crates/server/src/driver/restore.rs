@@ -24,6 +24,7 @@ impl RestoreSlot {
                 tracing::warn!("restore interrupted; the next leader has the old or the new state");
             }
         }
+
         if let Some(waiter) = self.waiter.lock().take() {
             // The waiter may have timed out.
             let _ = waiter.try_send(outcome);

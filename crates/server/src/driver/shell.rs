@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tree::ConnId;
 
 use super::completions::Completions;
+use super::links::PeerLinks;
 use super::quorum_metrics::{EffectContext, QuorumMetrics};
 use super::sessions::{Directory, LogTimes, WriterTracker};
 use super::state_log::StateLog;
@@ -62,6 +63,19 @@ impl DriverShell<'_> {
             self.used_links.push(link);
         }
     }
+
+    /// Updates the copies of the core's state that tasks read without the driver's lock.
+    fn publish_state(&self, effect: &Effect, core: &ServerCore, links: &PeerLinks) {
+        if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
+            self.driver.mode.send_replace(core.mode());
+            let follows = matches!(effect, Effect::StartServing(ServerMode::Following, _));
+            links.followed.send_replace(core.leader().filter(|_| follows));
+        }
+
+        if matches!(effect, Effect::Notify(..) | Effect::Disk(DiskOp::SaveIdentity(_))) {
+            *links.identity.lock() = core.identity_report();
+        }
+    }
 }
 
 impl Shell for DriverShell<'_> {
@@ -69,6 +83,7 @@ impl Shell for DriverShell<'_> {
 
     fn handle_event(&mut self, event: Event) -> Option<Input> {
         self.used_links.clear();
+
         match event {
             Event::Opened(client) => {
                 // The task may have paused for backpressure that ended before it was registered
@@ -95,25 +110,20 @@ impl Shell for DriverShell<'_> {
         if let Effect::Send(to, message) = &effect
             && matches!(message, PeerMessage::Zab(Packet::Proposal(..)) | PeerMessage::Request(_))
         {
-            return self.send_on_used_link(*to, message);
+            self.send_on_used_link(*to, message);
+            return;
         }
         self.used_links.clear();
 
         let driver = self.driver;
         let now_ms = self.now.mono_ms;
         if let Some(links) = &driver.links {
-            if matches!(effect, Effect::StartElection(_) | Effect::StartServing(..)) {
-                driver.mode.send_replace(core.mode());
-                let follows = matches!(effect, Effect::StartServing(ServerMode::Following, _));
-                links.followed.send_replace(core.leader().filter(|_| follows));
-            }
-            if matches!(effect, Effect::Notify(..) | Effect::Disk(DiskOp::SaveIdentity(_))) {
-                *links.identity.lock() = core.identity_report();
-            }
+            self.publish_state(&effect, core, links);
             self.state_log.record(&effect, links.me, core, now_ms);
             let cx = EffectContext { now_ms, core, links, recorder: self.recorder };
             self.quorum_metrics.record_effect(&effect, &cx);
         }
+
         match (effect, &driver.links) {
             (Effect::Append(append), _) => {
                 self.log_times.appended.record(append.position.zxid, driver.clock.mono_ms());
@@ -136,6 +146,7 @@ impl Shell for DriverShell<'_> {
     fn on_input(&mut self, input: &Input) {
         self.turn.record_input(input);
         self.track_clients(input);
+
         if let Some(links) = &self.driver.links {
             if matches!(input, Input::Tick) {
                 self.driver.ticked_at_ms.store(self.now.mono_ms, Ordering::Relaxed);
@@ -149,6 +160,8 @@ impl Sink for DriverShell<'_> {
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>)) {
         let Some(client) = self.clients.get(&conn) else { return };
         let mut outbox = client.outbox.lock();
+
+        // The response to a handshake has no reply header, so it is appended raw.
         let was_open = if client.state.is_established() {
             outbox.append(self.recorder, |out| {
                 if out.is_empty() {
@@ -159,6 +172,7 @@ impl Sink for DriverShell<'_> {
         } else {
             outbox.append_raw(self.recorder, write)
         };
+
         if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
             self.dirty.push(client.clone());
         }
@@ -169,6 +183,7 @@ impl Sink for DriverShell<'_> {
             let session = client.state.session();
             let timeout_ms = client.state.timeout_ms();
             tracing::debug!(peer = %client.peer, %session, timeout_ms, "session established");
+
             self.sessions.handle_established(client);
             client.waker.wake();
         }
@@ -183,7 +198,9 @@ impl Sink for DriverShell<'_> {
     }
 
     fn on_disconnected(&mut self, conn: ConnId) {
+        // The completions of a connection that is no longer in `clients` would not be counted.
         self.record_completions();
+
         if let Some(client) = self.clients.remove(&conn) {
             tracing::debug!(peer = %client.peer, "connection closed");
             self.writers.handle_disconnected(&client, self.sessions);

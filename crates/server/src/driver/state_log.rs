@@ -1,6 +1,6 @@
 //! Logs a member's state changes, its ensemble's id, and how a leader syncs each learner.
 
-use base::{ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid};
 use node::zab::{
     ElectionCause, EnsembleId, ForeignServer, LeaderLostReason, Packet, StepDownReason,
 };
@@ -25,34 +25,11 @@ impl StateLog {
         if matches!(effect, Effect::StartElection(_) | Effect::Disk(DiskOp::SaveIdentity(_))) {
             self.log_ensemble_id(me, core);
         }
+
         match effect {
             Effect::ForeignServer(conflict) => log_foreign_server(me, conflict),
             Effect::StartElection(cause) => self.log_looking(*cause, me, core, now_ms),
-            Effect::StartServing(mode, epoch) => {
-                let state = match mode {
-                    ServerMode::Leading => "LEADING",
-                    ServerMode::Following => "FOLLOWING",
-                    ServerMode::Observing => "OBSERVING",
-                    ServerMode::ReadOnly => {
-                        return tracing::warn!(myid = me.0, "no leader; serving in read-only mode");
-                    }
-                    ServerMode::Standalone | ServerMode::Looking => return,
-                };
-                let (from, after_ms) = self.enter(state, now_ms);
-                let leader = if *mode == ServerMode::Leading { Some(me) } else { core.leader() };
-                (self.epoch, self.leader) = (Some(epoch.0), leader.map(|leader| leader.0));
-                let myid = me.0;
-                let zxid = core.last_logged_zxid();
-                tracing::info!(
-                    myid, %from, after_ms, leader = self.leader, epoch = epoch.0, %zxid,
-                    failover_timeout_ms = core.failover_timeout_ms(),
-                    phrase = format!("{state} - LEADER ELECTION TOOK - {after_ms} MS"),
-                    "state changed to {state}; this server serves clients"
-                );
-                if *mode == ServerMode::Leading && core.may_lack_writes() {
-                    tracing::warn!(myid, %zxid, "leading members without data; later writes may be missing");
-                }
-            }
+            Effect::StartServing(mode, epoch) => self.log_serving(*mode, *epoch, me, core, now_ms),
             Effect::Send(to, PeerMessage::Zab(Packet::Diff(zxid))) => {
                 log_sync(me, *to, "DIFF", *zxid)
             }
@@ -70,21 +47,64 @@ impl StateLog {
     /// Logs the committed id, at the start or when the server gets it.
     fn log_ensemble_id(&mut self, me: ServerId, core: &ServerCore) {
         let identity = core.identity_report().and_then(|report| report.identity);
-        if let Some(id) = identity.filter(|it| it.is_committed).map(|it| it.id)
-            && self.ensemble.replace(id) != Some(id)
+        if let Some(identity) = identity
+            && identity.is_committed
+            && self.ensemble.replace(identity.id) != Some(identity.id)
         {
-            tracing::info!(myid = me.0, ensemble = %id, "ensemble id committed");
+            tracing::info!(myid = me.0, ensemble = %identity.id, "ensemble id committed");
         }
     }
 
     /// Returns the previous state, and how long it has lasted in milliseconds.
     fn enter(&mut self, state: &'static str, now_ms: i64) -> (&'static str, i64) {
         let previous = (self.state, now_ms - self.since_ms);
+
         // A failed attempt to lead or follow is part of the same time without a leader.
         if state != self.state {
-            (self.state, self.since_ms) = (state, now_ms);
+            self.state = state;
+            self.since_ms = now_ms;
         }
         previous
+    }
+
+    fn log_serving(
+        &mut self,
+        mode: ServerMode,
+        epoch: Epoch,
+        me: ServerId,
+        core: &ServerCore,
+        now_ms: i64,
+    ) {
+        let myid = me.0;
+        let state = match mode {
+            ServerMode::Leading => "LEADING",
+            ServerMode::Following => "FOLLOWING",
+            ServerMode::Observing => "OBSERVING",
+            ServerMode::ReadOnly => {
+                tracing::warn!(myid, "no leader; serving in read-only mode");
+                return;
+            }
+            ServerMode::Standalone | ServerMode::Looking => return,
+        };
+
+        let (from, after_ms) = self.enter(state, now_ms);
+        let leader = if mode == ServerMode::Leading { Some(me) } else { core.leader() };
+        self.epoch = Some(epoch.0);
+        self.leader = leader.map(|leader| leader.0);
+
+        let zxid = core.last_logged_zxid();
+        tracing::info!(
+            myid, %from, after_ms, leader = self.leader, epoch = epoch.0, %zxid,
+            failover_timeout_ms = core.failover_timeout_ms(),
+            phrase = format!("{state} - LEADER ELECTION TOOK - {after_ms} MS"),
+            "state changed to {state}; this server serves clients"
+        );
+        if mode == ServerMode::Leading && core.may_lack_writes() {
+            tracing::warn!(
+                myid, %zxid,
+                "leading members without data; later writes may be missing"
+            );
+        }
     }
 
     fn log_looking(
@@ -100,6 +120,7 @@ impl StateLog {
         let zxid = if zxid == Zxid::NONE { "none".to_owned() } else { zxid.to_string() };
         let epoch = self.epoch.take();
         let leader = self.leader.take();
+
         match cause {
             None => tracing::info!(
                 myid, %from, after_ms, %zxid,
@@ -129,6 +150,7 @@ impl StateLog {
                 "state changed to LOOKING; looking for a leader, and accepting no connections or writes until one is elected"
             ),
         }
+
         if cause == Some(ElectionCause::LeaderLost(LeaderLostReason::Resync)) {
             tracing::warn!(
                 "resyncing by snapshot, because this server's tree differs from the leader's; the \
@@ -144,6 +166,7 @@ fn log_foreign_server(me: ServerId, conflict: &ForeignServer) {
     let server = conflict.server.0;
     let own_id = describe(conflict.ours);
     let other_id = describe(conflict.theirs);
+
     if conflict.is_excluded && conflict.is_blank {
         tracing::error!(
             myid, server, %own_id, %other_id,

@@ -34,6 +34,7 @@ async fn sleep_detecting_pause(mut wait: Duration, metrics: &Metrics) {
         if late < PAUSE_THRESHOLD {
             return;
         }
+
         metrics.sample_time(Summary::JvmPauseTimeMs, late);
         tracing::warn!(
             "the server woke up {} ms late: it was stopped, or is overloaded",
@@ -47,6 +48,7 @@ async fn sleep_detecting_pause(mut wait: Duration, metrics: &Metrics) {
 pub(crate) async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>) {
     let mut compactor = Compactor::default();
     let mut namespaces_checked = Instant::now();
+
     loop {
         let due_ms = driver.next_timeout_ms() - driver.clock.mono_ms();
         let wait = Duration::from_millis(u64::try_from(due_ms).unwrap_or(0).max(1)).min(TICK_MAX);
@@ -55,17 +57,19 @@ pub(crate) async fn tick(driver: Arc<Driver>, mut stage: watch::Receiver<Stage>)
             () = driver.timer_changed.notified() => continue,
             () = closing(&mut stage) => return,
         }
+
         driver.inbox.put_tick(driver.clock.mono_ms());
         driver.drive();
+
         driver.enforce_memory_limits();
         compactor.check(&driver);
+
         if namespaces_checked.elapsed() > NAMESPACE_CHECK_INTERVAL
             && let Some(replica) = driver.shared.replica.try_read()
         {
             namespaces_checked = Instant::now();
-            driver
-                .metrics
-                .retain_namespaces(|name| replica.tree.node(&format!("/{name}")).is_some());
+            let exists = |name: &str| replica.tree.node(&format!("/{name}")).is_some();
+            driver.metrics.retain_namespaces(exists);
         }
     }
 }

@@ -82,6 +82,7 @@ impl<'r> TurnMetrics<'r> {
     #[inline]
     pub(crate) fn record_input(&mut self, input: &Input) {
         self.end_close();
+
         let op = match input {
             Input::Client(ClientInput::Requested { op, .. }) => {
                 self.taken.writes += u64::from(op.is_write());
@@ -98,6 +99,7 @@ impl<'r> TurnMetrics<'r> {
             }
             _ => return,
         };
+
         if op == OpCode::CloseSession.code() && self.is_primary() {
             self.close_started = Some(Instant::now());
         }
@@ -131,13 +133,16 @@ impl<'r> TurnMetrics<'r> {
     /// Ends the first phase, which has taken this many requests of this server's clients.
     pub(crate) fn end_inbox(&mut self, requests: u64, core: &ServerCore) {
         self.end_close();
-        let recorder = self.recorder;
+
+        // The clock is read only if a metric needs the time.
         let Taken { writes, forwarded, has_proposals, .. } = self.taken;
         let is_master = has_proposals && core.served_observers().is_some();
         let will_apply = self.is_member() && core.has_committed();
         if requests + forwarded == 0 && !is_master && !will_apply {
             return;
         }
+
+        let recorder = self.recorder;
         let took = *self.handled.insert(Instant::now()) - self.started;
         if is_master {
             recorder.sample_time(Summary::OmProposalProcessTimeMs, took);
@@ -146,6 +151,7 @@ impl<'r> TurnMetrics<'r> {
             recorder.sample(Summary::PrepProcessorQueueSize, requests + forwarded);
             recorder.sample_time(Summary::PrepProcessTime, took);
         }
+
         if forwarded > 0 {
             recorder.add(Counter::PrepProcessorRequestQueued, forwarded);
             recorder.sample(Summary::LearnerRequestProcessorQueueSize, forwarded);
@@ -153,6 +159,7 @@ impl<'r> TurnMetrics<'r> {
         if self.mode == ServerMode::Leading && writes + forwarded > 0 {
             recorder.sample_time(Summary::ProposalProcessTime, took);
         }
+
         if self.is_member() && requests > 0 {
             recorder.add(Counter::RequestCommitQueued, requests);
             recorder.sample(Summary::WriteCommitProcReqQueued, writes);
@@ -226,23 +233,28 @@ impl<'r> TurnMetrics<'r> {
 
         let Some((handled, locked)) = self.handled.zip(self.locked) else { return };
         self.flush_reads_after_write();
+
         let recorder = self.recorder;
         let now = Instant::now();
         let Applied { txns, own_writes, reads, emptied_queues, .. } = self.applied;
+
         recorder.sample_time(Summary::CommitProcessTime, now - handled);
-        let waited = locked - handled;
-        recorder.sample_time(Summary::TimeWaitingEmptyPoolInCommitProcessorReadMs, waited);
+        let lock_wait = locked - handled;
+        recorder.sample_time(Summary::TimeWaitingEmptyPoolInCommitProcessorReadMs, lock_wait);
         recorder.sample_time(Summary::WriteBatchTimeInCommitProcessor, now - locked);
         let each = (now - locked) / u32::try_from(txns).unwrap_or(u32::MAX);
         recorder.sample_times(Summary::WriteFinalProcTimeMs, each, txns);
+
         let waited = locked - self.started;
         let others = txns.saturating_sub(own_writes);
         recorder.sample_times(Summary::LocalWriteCommittedTimeMs, waited, own_writes);
         recorder.sample_times(Summary::ServerWriteCommittedTimeMs, waited, others);
+
         recorder.sample(Summary::CommitCommitProcReqQueued, txns);
         recorder.sample(Summary::WriteCommitProcIssued, txns);
         recorder.sample(Summary::ReadsIssuedFromSessionQueue, reads);
         recorder.sample(Summary::SessionQueuesDrained, emptied_queues);
+
         if self.taken.has_commits && core.served_observers().is_some() {
             recorder.sample_time(Summary::OmCommitProcessTimeMs, now - self.started);
         }

@@ -85,9 +85,12 @@ pub(crate) struct Directory {
 
 impl Directory {
     pub(crate) fn new(schemes: Authenticator) -> Directory {
-        let entries = BTreeMap::new();
-        let sweep_from = SessionId(i64::MIN);
-        Directory { entries, absent_bytes: 0, sweep_from, schemes }
+        Directory {
+            entries: BTreeMap::new(),
+            absent_bytes: 0,
+            sweep_from: SessionId(i64::MIN),
+            schemes,
+        }
     }
 
     pub(super) fn get(&self, session: SessionId) -> Option<&Entry> {
@@ -110,7 +113,9 @@ impl Directory {
     pub(crate) fn handle_disconnected(&mut self, client: &ConnectionHandle) {
         let session = client.state.session();
         let current = self.get(session).and_then(Entry::connection);
-        if current.is_some_and(|it| it.state.id == client.state.id)
+
+        // The session may have a newer connection already, whose entry must stay.
+        if current.is_some_and(|current| current.state.id == client.state.id)
             && let Some(entry) = self.remove(session)
         {
             self.remember(session, entry.last_seen());
@@ -139,14 +144,18 @@ impl Directory {
             PeerMessage::Request(request) => self.handle_forwarded(from, request, now_ms),
             PeerMessage::Revalidate(touch) => self.record_move(from, *touch, now_ms),
             PeerMessage::Pong(_, touches) => {
-                touches.iter().for_each(|touch| self.record_activity(from, *touch, now_ms));
+                for touch in touches.iter() {
+                    self.record_activity(from, *touch, now_ms);
+                }
             }
             PeerMessage::LeaseRequest(
                 lease,
                 LeaseRequest::Create { touch } | LeaseRequest::Attach { touch, .. },
             ) => self.record_move(lease.server, *touch, now_ms),
             PeerMessage::LeaseRequest(lease, LeaseRequest::Renew { resumed, .. }) => {
-                resumed.iter().for_each(|touch| self.record_activity(lease.server, *touch, now_ms));
+                for touch in resumed.iter() {
+                    self.record_activity(lease.server, *touch, now_ms);
+                }
             }
             PeerMessage::LeaseRequest(lease, LeaseRequest::Release { session, idle_ms }) => {
                 if let Some(Entry::Absent(seen)) = self.entries.get_mut(session)
@@ -173,27 +182,30 @@ impl Directory {
                 | OpCode::Multi
                 | OpCode::CreateIfNotExists
                 | OpCode::KeeperMulti,
-            ) => {
-                if let Some(Entry::Absent(seen)) = self.get(session)
-                    && (seen.ip.is_none() || seen.identities.is_empty() && identities.len() > 1)
-                {
-                    let ip = address_of(identities);
-                    let identities = self.describe(identities);
-                    self.remember(session, LastSeen { ip, identities, ..(**seen).clone() });
-                }
-            }
+            ) => self.fill_in_client(session, identities),
             _ => {}
+        }
+    }
+
+    /// Records the address and the identities of another member's client, unless they are known.
+    fn fill_in_client(&mut self, session: SessionId, identities: &[Id<'_>]) {
+        let Some(Entry::Absent(seen)) = self.get(session) else { return };
+
+        // Every client has an `ip` identity, so only a second one shows a login.
+        let has_new_login = seen.identities.is_empty() && identities.len() > 1;
+        if seen.ip.is_none() || has_new_login {
+            let ip = address_of(identities);
+            let identities = self.describe(identities);
+            self.remember(session, LastSeen { ip, identities, ..(**seen).clone() });
         }
     }
 
     /// A client has connected to another member. It most likely has the same host and identities.
     fn record_move(&mut self, to: ServerId, touch: SessionTouch, at_ms: i64) {
         let SessionTouch { session, timeout_ms } = touch;
-        let known = self.get(session).map(|entry| entry.last_seen()).unwrap_or_default();
-        self.remember(
-            session,
-            LastSeen { member: Some(to), port: None, at_ms, timeout_ms, ..known },
-        );
+        let known = self.get(session).map(Entry::last_seen).unwrap_or_default();
+        let seen = LastSeen { member: Some(to), port: None, at_ms, timeout_ms, ..known };
+        self.remember(session, seen);
     }
 
     /// A report of activity can be older than a move, or come through an observer master, so it
@@ -214,10 +226,12 @@ impl Directory {
             now_ms - seen.at_ms > i64::from(seen.timeout_ms) + SWEEP_GRACE_MS
                 && !tree.has_session(**session)
         };
+
         let mut rest = self.entries.range(self.sweep_from..);
         let ended = rest.by_ref().take(SWEEP_ENTRIES).filter(has_ended);
         let ended: Vec<SessionId> = ended.map(|(session, _)| *session).collect();
         self.sweep_from = rest.next().map_or(SessionId(i64::MIN), |(session, _)| *session);
+
         for session in ended {
             self.remove(session);
         }

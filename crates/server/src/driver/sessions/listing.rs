@@ -34,6 +34,7 @@ impl DriverShell<'_> {
         local: &SessionTracker,
     ) -> Result<Vec<u8>, ErrorCode> {
         let listing = Listing { shell: self, replica, local };
+
         let mut out = Vec::new();
         match *query {
             AdminRequest::ListSessions { first } => listing.page(first).write(&mut out),
@@ -57,11 +58,13 @@ impl DriverShell<'_> {
 impl Listing<'_> {
     /// The tree has the global sessions, and the directory also the local ones.
     fn page(&self, first: SessionId) -> SessionPage<'static> {
+        // One id more than a page holds tells where the next page starts.
         let global = self.replica.tree.sessions_from(Included(first)).map(|(session, _)| session);
         let mut ids: Vec<SessionId> = global.take(PAGE_SESSIONS + 1).collect();
         ids.extend(self.shell.sessions.ids_from(first).take(PAGE_SESSIONS + 1));
         ids.sort_unstable();
         ids.dedup();
+
         SessionPage {
             sessions: ids.iter().take(PAGE_SESSIONS).filter_map(|id| self.info(*id)).collect(),
             next: ids.get(PAGE_SESSIONS).copied().unwrap_or(SessionId::NONE),
@@ -71,9 +74,11 @@ impl Listing<'_> {
     fn detail(&self, session: SessionId) -> Option<SessionDetail<'static>> {
         let info = self.info(session)?;
         let Replica { tree, watches } = self.replica;
+
         let client = self.shell.sessions.get(session).and_then(Entry::connection);
-        let watched = |conn| watches.with(|it| first_paths(it.paths_of(tree, conn)));
-        let watches = client.map(|it| watched(it.state.id)).unwrap_or_default();
+        let watched = |conn| watches.with(|watches| first_paths(watches.paths_of(tree, conn)));
+        let watches = client.map(|client| watched(client.state.id)).unwrap_or_default();
+
         let ephemerals = first_paths(tree.next_ephemerals(session, &mut PathCursor::default()));
         Some(SessionDetail { info, ephemerals, watches })
     }
@@ -82,15 +87,18 @@ impl Listing<'_> {
     fn info(&self, session: SessionId) -> Option<SessionInfo<'static>> {
         let tree = &self.replica.tree;
         let now_ms = self.shell.now.mono_ms;
+
         let local = self.local.session(session).map(|tracked| (session, tracked.timeout_ms));
         let global =
             || tree.sessions_from(Included(session)).next().filter(|(id, _)| *id == session);
         let (_, timeout_ms) = local.or_else(global)?;
+
         let entry = self.shell.sessions.get(session);
         let client = entry.and_then(Entry::connection);
-        let seen = entry.map(|it| it.last_seen());
+        let seen = entry.map(Entry::last_seen);
         let seen = seen.as_ref();
         let identities = seen.into_iter().flat_map(|seen| seen.identities.iter());
+
         Some(SessionInfo {
             session,
             // A reconnect can change the timeout without a transaction.
@@ -110,6 +118,7 @@ impl Listing<'_> {
         let watches = self.replica.watches.with(|watches| watches.count_of(client.state.id));
         let bytes_out = client.outbox.lock().bytes;
         let stats = client.stats.lock();
+
         Traffic {
             opened_wall_ms: client.opened_wall_ms,
             age_ms: self.shell.driver.clock.mono_ms() - client.opened_mono_ms,

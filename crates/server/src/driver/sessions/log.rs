@@ -69,6 +69,7 @@ impl DriverShell<'_> {
         let now_ms = self.now.mono_ms;
         let seen = self.sessions.remove(session).map(|entry| entry.last_seen());
         let seen = seen.as_ref();
+
         tracing::info!(
             %session,
             timeout_ms,
@@ -90,12 +91,17 @@ impl DriverShell<'_> {
         let seen = entry.last_seen();
         let idle_ms = self.now.mono_ms - seen.at_ms;
         let timeout_ms = i64::from(seen.timeout_ms);
+
+        let has_moved = seen.member.is_some() || idle_ms > timeout_ms + MOVED_AFTER_MS;
+        if has_moved {
+            return;
+        }
         let event = match cxid {
-            _ if seen.member.is_some() || idle_ms > timeout_ms + MOVED_AFTER_MS => return,
             OPERATOR_CXID => "session closed by an operator",
             0 => "session expired; its client was on this member",
             _ => return,
         };
+
         let peer = seen.address().map(display);
         let identity = seen.identities.joined();
         let member = self.driver.myid();
@@ -105,14 +111,18 @@ impl DriverShell<'_> {
 
     pub(crate) fn log_forced_close(&mut self, conn: ConnId, close: &ForcedClose<'_>) {
         let session = close.target;
-        let by = self.clients.get(&conn).map(|it| display(it.peer));
+        let by = self.clients.get(&conn).map(|client| display(client.peer));
         let identity = self.sessions.describe(close.identities).joined();
+
         // Two statements have two rate limits, so refusals cannot push a close out of the log.
         if let Err(error) = close.result {
             let error = error.name();
-            return tracing::info!(%session, by, identity, error, "refused to close a session");
+            tracing::info!(%session, by, identity, error, "refused to close a session");
+            return;
         }
+
         tracing::info!(%session, by, identity, "closing a session for an operator");
+        // A local session ends without a transaction, so `track_session_ends` will not see it.
         if close.is_local {
             self.log_session_end(session, OPERATOR_CXID);
         }
@@ -137,6 +147,7 @@ impl DriverShell<'_> {
             let list = list.as_deref().filter(|list| !list.is_empty())?;
             Some(&list[..list.floor_char_boundary(LIST_BYTES_MAX)])
         });
+
         let peer = address_of(identities).map(display);
         let identity = self.sessions.describe(identities).joined();
         tracing::warn!(reason, %session, peer, identity, joining, leaving, members, "reconfig rejected");

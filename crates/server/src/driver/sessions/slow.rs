@@ -22,6 +22,7 @@ impl Progress {
     pub(crate) fn record(&mut self, end: Zxid, now_ms: i64) {
         // An entry is replaced within its millisecond, and after the log was truncated.
         while self.0.pop_back_if(|(zxid, at_ms)| *at_ms == now_ms || *zxid > end).is_some() {}
+
         if self.0.len() == BATCHES_MAX {
             self.0.pop_front();
         }
@@ -32,7 +33,9 @@ impl Progress {
     fn time_of(&self, zxid: Zxid, now_ms: i64) -> Option<i64> {
         let index = self.0.partition_point(|(end, _)| *end < zxid);
         let at_ms = self.0.get(index).map_or(now_ms, |(_, at_ms)| *at_ms);
-        (index > 0 || self.0.len() < BATCHES_MAX).then_some(at_ms)
+
+        let may_be_forgotten = index == 0 && self.0.len() >= BATCHES_MAX;
+        (!may_be_forgotten).then_some(at_ms)
     }
 }
 
@@ -46,12 +49,13 @@ pub(crate) struct LogTimes {
 impl DriverShell<'_> {
     pub(crate) fn log_if_slow(&self, conn: ConnId, request: &SlowRequest<'_>) {
         let SlowRequest { op, path, bytes, zxid, received_ms, started_ms, slow_at_ms } = *request;
-        let turn_ms = self.now.mono_ms;
         let answered_ms = self.driver.clock.mono_ms();
         if answered_ms < slow_at_ms || !self.driver.slow_log.should_log(answered_ms) {
             return;
         }
         let Some(client) = self.clients.get(&conn) else { return };
+
+        let turn_ms = self.now.mono_ms;
         let needs_quorum = zxid.is_some() || op == OpCode::Sync;
         let times = Timeline {
             received_ms,

@@ -40,6 +40,7 @@ impl WriterQueue {
     fn push(&self, writer: Writer) {
         let names = writer.identities.iter().map(|name| size_of::<String>() + name.len());
         let bytes = size_of::<Writer>() + names.sum::<usize>();
+
         let mut batch = self.batch.lock();
         if batch.bytes + bytes > QUEUE_BYTES_MAX {
             batch.dropped += 1;
@@ -58,14 +59,15 @@ impl WriterQueue {
     /// Returns false if the queue is still open after `timeout`.
     pub(crate) fn wait_until_closed(&self, timeout: Duration) -> bool {
         let mut batch = self.batch.lock();
-        self.changed.wait_while_for(&mut batch, |it| !it.is_last, timeout);
+        self.changed.wait_while_for(&mut batch, |batch| !batch.is_last, timeout);
         batch.is_last
     }
 
     /// Waits up to `timeout` for an entry, and takes all of them.
     pub(crate) fn take(&self, timeout: Duration) -> WriterBatch {
         let mut batch = self.batch.lock();
-        self.changed.wait_while_for(&mut batch, |it| it.writers.is_empty() && !it.is_last, timeout);
+        let waits = |batch: &mut WriterBatch| batch.writers.is_empty() && !batch.is_last;
+        self.changed.wait_while_for(&mut batch, waits, timeout);
         std::mem::take(&mut batch)
     }
 }
@@ -110,6 +112,7 @@ impl WriterTracker {
     #[cold]
     fn begin(&mut self, write: &ClientWrite<'_>, sessions: &Directory) {
         self.end(write.session, sessions);
+
         let Some(Entry::Connected(client)) = sessions.get(write.session) else { return };
         let open = OpenWriter {
             client: client.clone(),
@@ -123,6 +126,7 @@ impl WriterTracker {
     }
 
     pub(crate) fn handle_disconnected(&mut self, client: &ConnectionHandle, sessions: &Directory) {
+        // The session may have written on a newer connection already, whose entry must stay open.
         let session = client.state.session();
         if self.open.get(&session).is_some_and(|open| open.client.state.id == client.state.id) {
             self.end(session, sessions);
@@ -131,6 +135,7 @@ impl WriterTracker {
 
     fn end(&mut self, session: SessionId, sessions: &Directory) {
         let Some(open) = self.open.remove(&session) else { return };
+
         let has_pending = open.client.state.gate.in_flight() > 0;
         let end = WriterEnd { zxid: self.applied, last_xid: Some(open.last_xid), has_pending };
         self.push(&open, Some(end), sessions);
