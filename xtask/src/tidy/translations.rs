@@ -17,6 +17,7 @@ const TRANSLATED: &[&str] = &[
     "docs/operations/deployment",
     "docs/operations/monitoring",
     "docs/operations/backup",
+    "docs/operations/incidents",
 ];
 
 pub(super) fn check() -> Result<Vec<String>> {

@@ -8,7 +8,7 @@ export default {
   "the parent znode does not exist": "父节点不存在",
   "the parent znode is ephemeral and cannot have children": "父节点是临时节点，不能有子节点",
   "the ACL is empty or invalid": "ACL 为空或无效",
-  "permission denied": "没有权限",
+  "permission denied": "权限不足",
   "permission denied by the parent's ACL": "父节点的 ACL 不允许此操作",
   "permission denied by the znode's ACL": "节点的 ACL 不允许此操作",
   "permission denied by the znode's current ACL": "节点当前的 ACL 不允许此操作",
@@ -42,7 +42,7 @@ export default {
   "{Subject} has more than {Limit}; use rookeeper shell for it": "{Subject} 超过了 {Limit}，请改用 rookeeper shell",
   "the request": "请求",
   "{Subject} now has {count} znodes; nothing was deleted": "{Subject} 现有 {count} 个节点，未删除任何节点",
-  "{path} has ephemeral or unreadable znodes; {Outcome}": "{path} 含有临时节点或不可读的节点，{Outcome}",
+  "{path} has ephemeral or unreadable znodes; {Outcome}": "{path} 含有临时节点或无法读取的节点，{Outcome}",
   "{path} changed after the preview; {Outcome}": "{path} 在预览后发生了变化，{Outcome}",
   "{path} has znodes that cannot be listed; {Outcome}": "{path} 含有无法列出的节点，{Outcome}",
   "{Problem}; {count} of {total} ACLs were changed": "{Problem}；已修改 {count} / {total} 个 ACL",
@@ -67,7 +67,7 @@ export default {
   "a sequence counter: the numbers of its children start again at 0": "顺序计数器：其子节点的序号会重新从 0 开始",
   "the parent of an idle kazoo lock: that Lock does not create it again, and fails with NoNode":
     "空闲的 kazoo 锁的父节点：该 Lock 不会重新创建它，并会因 NoNode 而失败",
-  "history needs an admin port": "查看历史需要管理端口",
+  "history needs an admin port": "查看历史需要 AdminServer 端口",
   "on a member, rookeeper console --config zoo.cfg needs none": "在成员上运行 rookeeper console --config zoo.cfg 则不需要",
   "set admin.enableServer=true in a server, or run rookeeper console --admin-url URL":
     "请在服务器上设置 admin.enableServer=true，或运行 rookeeper console --admin-url URL",
@@ -97,7 +97,7 @@ export default {
   "this client may not read it": "当前客户端无权读取",
   "next sequence number {count}": "下一个序号为 {count}",
   "newer": "此后创建",
-  "newer, but above an ephemeral or unreadable znode": "此后创建，但其下有临时节点或不可读的节点",
+  "newer, but above an ephemeral or unreadable znode": "此后创建，但其下有临时节点或无法读取的节点",
   "{path} did not exist at {moment}, or was ephemeral": "{path} 在 {moment} 时不存在，或是临时节点",
   "there is nothing to restore": "没有可恢复的内容",
   "closing a session needs the superuser": "关闭会话需要超级用户",
@@ -133,7 +133,7 @@ export default {
   "or, to go on with the data of server {id}, stop this member and run {command}":
     "如需改用服务器 {id} 的数据，请停止该成员并运行 {command}",
   "or repair server {id} first, which has the most left": "或先修复剩余数据最多的服务器 {id}",
-  "or restore a backup, because no voter has znodes left": "或从备份恢复，因为所有投票成员都已没有 znode",
+  "or restore a backup, because no voter has znodes left": "或从备份恢复，因为所有投票成员都已没有节点",
   "to start empty instead, stop this member and run {command}": "如需从空数据启动，请停止该成员并运行 {command}",
   "it has given up its transactions after zxid {zxid}, which the leader lacks":
     "已放弃 zxid {zxid} 之后的事务，Leader 没有这些事务",

@@ -20,7 +20,7 @@ export default {
   "ACL of {path}": "{path} 的 ACL",
   "Only the listed identities with admin permission can change this ACL again, or undo this edit.":
     "此后只有列表中具有管理权限的身份才能修改此 ACL 或撤销本次编辑。",
-  "Also replace the ACLs of all descendants": "同时递归替换所有子节点的 ACL",
+  "Also replace the ACLs of all descendants": "同时替换所有后代节点的 ACL",
   "Review changes": "预览变更",
   "all znodes of the subtree already have this ACL": "子树中的所有节点都已使用此 ACL",
   "Changed the ACL of {znodes}.": "已修改 {znodes}的 ACL。",
@@ -119,7 +119,7 @@ export default {
   "Moved {znodes}.": "已移动 {znodes}。",
   "Copied {znodes}.": "已复制 {znodes}。",
   "Data, ACLs and the counters of sequential znodes are copied, but not atomically.":
-    "将复制数据、ACL 和顺序节点的计数器，但不是原子操作。",
+    "将复制数据、ACL 和顺序计数器，但不是原子操作。",
   "The subtree has {znodes} with {size} of data.": "子树包含 {znodes}，共 {size} 数据。",
   "New path": "新路径",
   "Overwrite znodes that exist": "覆盖已有节点",
