@@ -43,7 +43,7 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let batch = batch.map_err(|_| CommandError::new("-b argument must be an int value"))?.max(1);
 
     let paths = load(shell, args.word(1))?.paths()?;
-    eprint_if_terminal(&format!("deleted {} znodes in subtree {}", paths.len(), args.word(1)));
+    eprint_if_terminal(&format!("deleting {} znodes in subtree {}", paths.len(), args.word(1)));
     match shell.wait(ops::subtree::delete_all(&client, &paths, batch))? {
         Ok(()) => Ok(()),
         Err(cause) if shell.is_strict() => {

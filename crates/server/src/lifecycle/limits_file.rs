@@ -52,8 +52,8 @@ impl LimitsFile {
         driver: &Arc<Driver>,
         mut stage: watch::Receiver<Stage>,
     ) -> io::Result<()> {
-        // A strong reference would keep the data directory locked after the server has stopped.
         let runtime = single_threaded()?;
+        // A strong reference would keep the data directory locked after the server has stopped.
         let driver = Arc::downgrade(driver);
 
         let reloading = async move {
