@@ -146,7 +146,7 @@ fn exit_code(end: CommandResult<ExitReason>) -> ExitCode {
         Ok(ExitReason::Terminated) => ExitCode::from(EXIT_SIGTERM),
         Ok(ExitReason::HungUp) => ExitCode::from(EXIT_SIGHUP),
         Ok(ExitReason::Interrupted) => ExitCode::from(EXIT_SIGINT),
-        Ok(ExitReason::ConfigMismatch(error)) => {
+        Ok(ExitReason::UnusableDirectory(error)) => {
             tracing::error!("fatal error; shutting down: {error}");
             ExitCode::from(DISK_FAILED)
         }

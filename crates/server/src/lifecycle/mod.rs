@@ -143,16 +143,16 @@ pub enum ExitReason {
     InputClosed,
     /// The log cannot be written. Nothing that was acknowledged is lost.
     DiskFailed(storage::Error),
-    /// The ensemble has changed in a way that this server's files or configuration do not allow.
+    /// The files do not allow a step, such as the truncation that a leader asks for.
     /// The error includes the remedy.
-    ConfigMismatch(storage::Error),
+    UnusableDirectory(storage::Error),
 }
 
 impl ExitReason {
     /// Classifies the error that stopped the disk thread.
     fn from_disk_error(error: storage::Error) -> ExitReason {
         match error {
-            storage::Error::Directory { .. } => ExitReason::ConfigMismatch(error),
+            storage::Error::Directory { .. } => ExitReason::UnusableDirectory(error),
             _ => ExitReason::DiskFailed(error),
         }
     }
