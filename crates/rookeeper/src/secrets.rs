@@ -48,7 +48,7 @@ pub(crate) fn hide_credentials(mut error: clap::Error, line: &[OsString]) -> cla
         if let Some(text) = error.get(kind).map(ToString::to_string).filter(|it| !it.is_empty())
             && (may_be_secret(&error, kind, &text) || follows_auth(&text))
         {
-            error.insert(kind, ContextValue::String(secrets::HIDDEN.into()));
+            error.insert(kind, ContextValue::String(formats::secrets::HIDDEN.into()));
             error.remove(ContextKind::Suggested);
             if let Some(position) = words.iter().rposition(|word| *word == text) {
                 let tip = format!("argument {position} is not shown, because it may be a secret");
@@ -117,7 +117,7 @@ mod tests {
                 let Err(error) = binary.try_get_matches_from_mut(&line) else { continue };
                 let text = secrets::hide(&hide_credentials(error, &line).to_string());
                 assert!(!text.contains("hunter2"), "{line:?}: {text}");
-                hidden += usize::from(text.contains(secrets::HIDDEN));
+                hidden += usize::from(text.contains(formats::secrets::HIDDEN));
             }
         }
         assert!(hidden > 100, "{hidden}");
