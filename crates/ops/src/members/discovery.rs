@@ -109,9 +109,11 @@ impl Inspector {
             return Target { id, server: Some(server), is_guess: false };
         }
 
+        // If the line has only a secure port, a silent guess does not show that the member is down.
+        let is_secure_only = is_plain && member.secure_client_address().is_some();
         let mut server = known.and_then(|known| guess_client(member, known, source.port));
         if let Some(guess) = &server
-            && self.identify(guess).await.is_some_and(|found| found.id != member.id)
+            && self.identify(guess).await.map_or(is_secure_only, |found| found.id != member.id)
         {
             server = None;
         }
@@ -192,6 +194,18 @@ pub fn guess_client(member: &Member, known: &Member, client_port: u16) -> Option
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_member_with_only_a_secure_port_gets_no_plain_address() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let own = Server { host: "127.0.0.1".into(), port: silent.local_addr().unwrap().port() };
+        let timeout = std::time::Duration::from_millis(10);
+        let inspector = Inspector::new(&crate::ClientSettings::default(), timeout);
+
+        let list = "server.1=a:1:2\nserver.2=127.0.0.1:3:4;;5\nserver.3=127.0.0.1:6:7";
+        let members = inspector.locate_listed(list, 1, &own).await;
+        assert_eq!(Vec::from_iter(members.addresses().map(|(id, _)| id)), [Some(1), Some(3)]);
+    }
 
     #[test]
     fn a_missing_client_port_is_guessed_from_a_known_member() {

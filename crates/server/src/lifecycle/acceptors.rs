@@ -89,7 +89,7 @@ impl ClientAcceptors {
                 tracing::warn!(
                     port = new.port,
                     "this server's line has a secure client port, but the server started without \
-                     TLS; it serves only plaintext until a restart with ssl.keyStore.location"
+                     TLS for clients; it serves only plaintext until it is restarted"
                 );
             }
 

@@ -181,7 +181,12 @@ impl Surveyor {
         let address = found.or(guess).or_else(|| self.listed_address(member));
         let response = responses.iter().find(|it| Some(&it.address) == address.as_ref());
 
-        let advice = "add the member's client address to --server";
+        let advice =
+            if self.listed_address(member).is_none() && member.secure_client_address().is_some() {
+                "its line has only a secure port, so add the TLS options"
+            } else {
+                "add the member's client address to --server"
+            };
         let unknown = |cause: &str| Report {
             id: member.id,
             address: None,
