@@ -12,7 +12,7 @@
 //! - A snapshot gets its final name only when it is complete and durable.
 //! - No log file is created that would make recovery need more than [`NEEDED_LOGS_MAX`] of them.
 //! - Recovery refuses to start when in doubt. It never silently drops a committed transaction.
-//! - Damage before the watermark refuses the start.
+//! - Damage before the watermark fails recovery. Only a live copy may end before it.
 //! - Whatever a server wrote can be read, at any length.
 //! - A leader's snapshot is installed atomically with its epoch.
 //!

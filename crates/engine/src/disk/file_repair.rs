@@ -90,8 +90,8 @@ impl DiskWorker {
             return Ok(());
         }
 
-        // The next start needs this snapshot, so a stop must not cancel it.
         self.roll_to_new_file()?;
+        // The next start needs this snapshot, so a stop must not cancel it.
         if let Some(snapshot) = self.take_view() {
             self.begin_snapshot(snapshot.outliving_shutdown(), host);
         }

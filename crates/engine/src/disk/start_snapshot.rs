@@ -114,7 +114,8 @@ impl DiskWorker {
             return;
         }
 
-        // A snapshot that fills the disk would make the next write of the log stop the server.
+        // A snapshot could fill the disk. If the log is there too, its next write could then fail
+        // and stop the server.
         let [space, _] = directory.space();
         let bytes = estimate_bytes(&self.shared.replica.read().tree);
         if let Some(space) = space.filter(|space| space.free_bytes < bytes) {

@@ -501,7 +501,7 @@ impl Recovery<'_> {
     }
 
     /// Fails unless the log, which ends at `last`, covers every snapshot that could not be loaded.
-    /// The name of a snapshot proves that its zxid was committed.
+    /// The name of a snapshot proves that this server had reached its zxid.
     fn check_skipped_snapshots(&mut self, last: Zxid) -> Result<(), Error> {
         if let Some(finding) = &self.unreadable
             && finding.zxid > Some(last)

@@ -109,8 +109,8 @@ impl<P> Context<'_, P> {
         // must not come back.
         *self.replaced = None;
 
-        // The id is queued first, so that every server which has joined the founding epoch has it.
         self.detector.disk.begin_epoch_write();
+        // The id is queued first, so that every server which has joined the founding epoch has it.
         self.save_identity();
         self.effects.push_back(Effect::SaveCurrentEpoch(epoch));
     }

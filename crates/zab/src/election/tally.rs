@@ -101,6 +101,7 @@ impl Tally {
     }
 
     /// True if a quorum votes for this candidate or follows it, in the counting server's round.
+    /// That server counts whatever its own vote is, unless it abstains.
     fn is_chosen_in_round(&self, own: Ballot, vote: Vote, config: &ConfigState) -> bool {
         let follows = |other: &Notification| match other.state {
             State::Looking => other.vote == vote && other.round == own.round,

@@ -362,7 +362,7 @@ impl Learner {
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), LeaderLostReason> {
-        // A leader also has uncommitted transactions truncated that it then proposes again. The
+        // A TRUNC may also remove uncommitted transactions that the leader then proposes again. The
         // shared zxid is recorded first, because a refusal passes it on to the next attempt.
         let shared = self.shared.map_or(to, |shared| shared.max(to));
         self.shared = Some(shared);
@@ -487,8 +487,8 @@ impl Learner {
             self.accept_leader_without_ids(history, ctx)?;
         }
 
-        // A request for a snapshot hides the real last zxid, which the leader of a new epoch needs.
         self.link.epoch = epoch;
+        // A request for a snapshot hides the real last zxid, which the leader of a new epoch needs.
         self.snapshot_request.take_if(|request| request.epoch != epoch);
         self.shared = self.snapshot_request.map(|request| request.shared);
 
@@ -679,9 +679,9 @@ impl Learner {
         check_role(self.link.elected, &self.link, ctx)?;
         ctx.effects.push_back(Effect::Established(epoch));
 
+        let mut link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
         // A leader with fast failover has sent its status by now. Under any other, what the
         // previous leader has announced no longer holds.
-        let mut link = LeaderLink { due_ms: ctx.now_ms + ctx.timing.sync_ms, ..self.link };
         if link.silence.is_none() {
             link.set_failover(FailoverStatus::default(), ctx);
         }

@@ -19,8 +19,8 @@ impl<P: Clone> Peer<P> {
         let Some(partner) = self.config.oracle_partner(self.me) else { return };
         let is_authorized = self.authorized_until_ms.is_some_and(|until_ms| now_ms < until_ms);
 
-        // Commits without a live follower would leave it behind, and the oracle may authorize it
-        // next.
+        // If this server committed alone while its follower is alive, the follower could lack those
+        // commits when the oracle authorizes it next.
         let since_ms = now_ms - self.timing.sync_ms;
         let is_followed = matches!(
             &self.role,
