@@ -235,7 +235,7 @@ impl Failover {
 
     /// Records at a scan when the leader was last seen at work.
     pub(crate) fn observe_leader(&mut self, working_ms: Option<i64>) {
-        // Only a lagging member sends further renewals, so ignoring its lag bounds their number.
+        // Only a lagging member sends further renewals, so its lag is ignored at their limit.
         if let State::Leased(lease) = &mut self.state
             && lease.in_flight.len() < IN_FLIGHT_MAX
         {

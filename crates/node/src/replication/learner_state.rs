@@ -58,8 +58,8 @@ impl LearnerState {
 
     /// Keeps the replies that are still to come off an observer's next link.
     pub(crate) fn forget_observer(&mut self, server: ServerId) {
-        // The waiters keep their places, because the leader's replies are matched only by order.
         self.relay.forget_observer(server);
+        // The waiters keep their places, because the leader's replies are matched only by order.
         for waiter in &mut self.syncs {
             if let LearnerSyncWaiter::Observer(observer) = waiter {
                 observer.take_if(|observer| *observer == server);

@@ -125,8 +125,7 @@ impl ServerCore {
         link: Option<ServerId>,
         lease: Option<LeaseId>,
     ) -> bool {
-        // The client of a closing session would rely on ephemerals that are about to be deleted
-        // (ZOOKEEPER-2355).
+        // The client of a closing session would rely on ephemerals that are about to be deleted.
         let can_move = self.sessions.can_move(session);
         mutant!(ClosingSessionMoves, let can_move = true);
         if !can_move {

@@ -41,7 +41,7 @@ impl ServerCore {
     pub(super) fn suspend_clients(&mut self, cx: &mut Context<'_>, cause: Option<ElectionCause>) {
         let Some(member) = self.replication.member() else { return };
 
-        // A member that has fallen back has served beyond its lease, so the next leader could
+        // A member that has fallen back may serve beyond its lease, so the next leader could
         // expire a session before its client gives up.
         let is_within_lease = !self.failover.is_off() && !self.failover.has_fallen_back();
         let can_hold = is_within_lease && is_transient(cause) && !member.peer.is_disk_stalled();

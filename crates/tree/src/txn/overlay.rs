@@ -335,7 +335,7 @@ impl Overlay {
     /// The ephemerals that `session` will own, in the order of their deletion.
     pub(crate) fn ephemerals(&self, tree: &Tree, session: SessionId) -> BTreeSet<Path> {
         // Ephemerals whose creation is pending count too, because they precede the close in the
-        // log (ZOOKEEPER-3144).
+        // log.
         let created = self.created.0.get(&session);
         mutant!(PendingEphemeralsStay, let created = None);
 
