@@ -11,12 +11,21 @@ use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
     the_previous_chart_is_upgraded_and_rolled_back,
+    an_older_chart_is_upgraded_and_rolled_back,
     a_degraded_ensemble_is_upgraded_only_on_request,
     the_oldest_image_scales_and_backs_up,
 ];
 
 fn the_previous_chart_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
-    output(&mut namespace.helm("install", Image::Previous, &[WAIT]))?;
+    upgrade_and_roll_back(namespace, Image::Previous)
+}
+
+fn an_older_chart_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
+    upgrade_and_roll_back(namespace, Image::Older)
+}
+
+fn upgrade_and_roll_back(namespace: &Namespace, release: Image) -> Result<()> {
+    output(&mut namespace.helm("install", release, &[WAIT]))?;
     let version = namespace.check_voters(3)?;
     let mut writer = Writer::start(&namespace.service())?;
     let old = namespace.container_id(0)?;

@@ -16,7 +16,8 @@ const ARCHIVE: &str = "ROOKEEPER_ARCHIVE";
 const IN_ENGINE: &str = "ROOKEEPER_IN_ENGINE";
 
 /// The images of earlier releases, with their commits.
-const RELEASES: [(Image, &str); 2] = [(Image::Released, "3c3acd05"), (Image::Previous, "b3b9f331")];
+const RELEASES: [(Image, &str); 3] =
+    [(Image::Released, "3c3acd05"), (Image::Older, "b3b9f331"), (Image::Previous, "a1484c5b")];
 
 const DEADLINE: Duration = Duration::from_secs(300);
 
@@ -29,6 +30,8 @@ pub enum Image {
     /// `cargo xtask release-check upgrade` has built it, and until then the one under test.
     Released,
     /// The Dockerfile and the scripts of 0.1.1. Its binary is chosen as for [`Image::Released`].
+    Older,
+    /// The Dockerfile and the scripts of 0.1.2. Its binary is chosen as for [`Image::Released`].
     Previous,
 }
 
@@ -39,6 +42,7 @@ impl Image {
         match self {
             Image::Current => "rookeeper:local",
             Image::Released => "rookeeper:released",
+            Image::Older => "rookeeper:older",
             Image::Previous => "rookeeper:previous",
         }
     }
