@@ -19,6 +19,8 @@ pub const CHECKS: &[Check] = &[
     ("compose::an_upgrade_merges_no_standalone_servers", an_upgrade_merges_no_standalone_servers),
     ("compose::testcontainers_waits_for_the_line_of_java", testcontainers),
     ("compose::an_upgrade_after_a_rollback_merges_none", an_upgrade_after_a_rollback_merges_none),
+    ("compose::the_previous_image_is_upgraded_and_rolled_back", upgrade_and_roll_back),
+    ("compose::two_upgrades_merge_no_standalone_servers", two_upgrades_merge_no_standalone_servers),
 ];
 
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -118,9 +120,36 @@ fn confluent_members_form_an_ensemble() -> Result<()> {
     Ok(())
 }
 
+/// In each step, every member has the znodes of all steps so far.
+fn upgrade_and_roll_back() -> Result<()> {
+    let project = Project { name: "previous", file: CONFLUENT };
+    let mut path = String::new();
+
+    for image in [Image::Previous, Image::Current, Image::Previous] {
+        project.up(image)?;
+
+        // The parent is the znode of the step before.
+        path.push_str("/step");
+        let tag = image.tag();
+        project.exec(1, &format!("zookeeper-shell localhost:12181 create {path} {tag}"))?;
+
+        for id in 1..=3 {
+            let shell = format!("zookeeper-shell localhost:{id}2181");
+            let reply = project.exec(id, &format!("{shell} sync {path}; {shell} get {path}"))?;
+            ensure!(reply.contains(tag), "server {id} of {image:?}: {reply}");
+        }
+    }
+    Ok(())
+}
+
 /// C-202. Compose passes the anonymous volumes on to the new containers.
 fn an_upgrade_merges_no_standalone_servers() -> Result<()> {
-    expect_no_merge(&Project { name: "upgrade", file: CONFLUENT })
+    expect_no_merge(&Project { name: "upgrade", file: CONFLUENT }, &[Image::Current])
+}
+
+fn two_upgrades_merge_no_standalone_servers() -> Result<()> {
+    let project = Project { name: "twice", file: CONFLUENT };
+    expect_no_merge(&project, &[Image::Previous, Image::Current])
 }
 
 fn an_upgrade_after_a_rollback_merges_none() -> Result<()> {
@@ -132,19 +161,23 @@ fn an_upgrade_after_a_rollback_merges_none() -> Result<()> {
     )?;
     let project = Project { name: "rollback", file: &file.path().to_string_lossy() };
     project.expect_healthy_ensemble()?;
-    expect_no_merge(&project)
+    expect_no_merge(&project, &[Image::Current])
 }
 
-fn expect_no_merge(project: &Project<'_>) -> Result<()> {
+/// Starts with 0.1.0, which ignores Confluent's variables and so runs three standalone servers.
+fn expect_no_merge(project: &Project<'_>, upgrades: &[Image]) -> Result<()> {
     ensure!(project.up(Image::Released)? == ["standalone"; 3]);
     for id in 1..=3 {
         project.exec(id, &format!("rookeeper create /own {id}"))?;
     }
-    let modes = project.up(Image::Current)?;
-    ensure!(modes == ["standalone"; 3], "{modes:?}\n{}", project.logs(1)?);
-    for id in 1..=3 {
-        ensure!(project.exec(id, "rookeeper get /own")? == id.to_string());
-        ensure!(project.logs(id)?.contains("does not join the members of ZOOKEEPER_SERVERS"));
+
+    for &image in upgrades {
+        let modes = project.up(image)?;
+        ensure!(modes == ["standalone"; 3], "{image:?}: {modes:?}\n{}", project.logs(1)?);
+        for id in 1..=3 {
+            ensure!(project.exec(id, "rookeeper get /own")? == id.to_string());
+            ensure!(project.logs(id)?.contains("does not join the members of ZOOKEEPER_SERVERS"));
+        }
     }
     Ok(())
 }
