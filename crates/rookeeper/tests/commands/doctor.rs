@@ -45,6 +45,10 @@ const CHANGES: &[&str] = &[
     "echo x > $V/rookeeper.synced",
     "echo x > $V/rookeeper.quarantine",
     "echo x > $V/rookeeper.standalone",
+    "chmod 0 $V/rookeeper.synced",
+    "chmod 0 $V/rookeeper.ensemble",
+    "umask 777; touch $V/rookeeper.quarantine",
+    "umask 777; touch $V/unfinished.snapshot.5",
     "touch $V/rookeeper.restoring",
     "touch $V/{notes,unfinished.snapshot.5,replaced.log.1}",
     "printf 'audit.enable=true\\nrookeeper.audit.file=audit\\n' >> zoo.cfg",
@@ -85,7 +89,8 @@ fn install(fixture: &Path, config: &str) -> Workspace {
 }
 
 fn assert_verdict_is_true(here: &Workspace, case: &str) {
-    let list_files = || here.stdout("find . -type f -exec sha256sum {} + -o -print | sort");
+    let list_files =
+        || here.stdout("find . -type f -readable -exec sha256sum {} + -o -print | sort");
     let before = list_files();
     let doctor = here.command("rookeeper doctor --config zoo.cfg").output().unwrap();
     let report = String::from_utf8_lossy(&doctor.stdout);

@@ -96,8 +96,14 @@ impl DoctorReport {
             finding.case != Case::Unfinished || !DataDirectory::is_in_use(&config.dirs.options())
         });
 
-        let quarantine = directory.quarantine_reason()?.filter(|_| config.ensemble.is_some());
-        let identity = read_identity(directory)?.map(|stored| stored.identity);
+        // A standalone server reads neither file, so an unreadable one does not stop it.
+        let is_member = config.ensemble.is_some();
+        let quarantine = if is_member { directory.quarantine_reason()? } else { None };
+        let identity = match read_identity(directory) {
+            Err(_) if !is_member => None,
+            stored => stored?.map(|stored| stored.identity),
+        };
+
         let facts = DataFacts {
             snapshot_bytes: directory.snapshot_bytes()?,
             longest_acl: tree.longest_acl(),

@@ -132,7 +132,13 @@ impl Disk for OverlayDisk {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.content(path)?;
+        // Removing a file takes no permission to read it.
+        if let Err(error) = self.content(path)
+            && error.kind() != io::ErrorKind::PermissionDenied
+        {
+            return Err(error);
+        }
+
         self.change(path, None);
         Ok(())
     }
