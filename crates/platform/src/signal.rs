@@ -99,15 +99,25 @@ impl Listener {
 /// # Errors
 /// Returns an error if the system refuses a handler or the thread.
 pub fn on_termination(mut handle: impl FnMut() + Send + 'static) -> io::Result<()> {
+    spawn_signal_thread(Listener::new, move |_| handle())
+}
+
+fn spawn_signal_thread(
+    listen: fn(Signal) -> io::Result<Listener>,
+    mut handle: impl FnMut(Signal) + Send + 'static,
+) -> io::Result<()> {
+    // The handlers are installed on this thread, so that they are in place when it continues.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let signals = [Signal::Interrupt, Signal::Terminate, Signal::HangUp];
-    let mut listeners: Vec<Listener> = runtime
-        .block_on(async { signals.into_iter().map(Listener::new).collect::<io::Result<_>>() })?;
+    let mut listeners = Vec::new();
+    for signal in [Signal::Interrupt, Signal::Terminate, Signal::HangUp] {
+        let _context = runtime.enter();
+        listeners.push((signal, listen(signal)?));
+    }
 
     let forever = poll_fn(move |cx| {
-        for Listener(poll) in &mut listeners {
-            while poll(cx).is_ready() {
-                handle();
+        for (signal, listener) in &mut listeners {
+            while listener.poll_recv(cx).is_ready() {
+                handle(*signal);
             }
         }
         Poll::<()>::Pending
@@ -133,36 +143,25 @@ impl DeferredTermination {
     ///
     /// # Errors
     /// Returns an error if the system refuses a handler or the thread.
-    pub fn install(notify: impl FnOnce() + Send + 'static) -> io::Result<DeferredTermination> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let mut listeners = Vec::new();
-        for signal in [Signal::Interrupt, Signal::Terminate, Signal::HangUp] {
-            let _context = runtime.enter();
-            listeners.push((signal, Listener::unless_ignored(signal)?));
-        }
-        let mut poll_signals = move |cx: &mut Context<'_>| {
-            let received = listeners.iter_mut().find_map(|(signal, listener)| {
-                listener.poll_recv(cx).is_ready().then_some(*signal)
-            });
-            received.map_or(Poll::Pending, Poll::Ready)
-        };
-
+    pub fn install(notify: impl Fn() + Send + 'static) -> io::Result<DeferredTermination> {
         let (sender, received) = std::sync::mpsc::sync_channel(1);
-        let watch = async move {
-            let mut signal = poll_fn(&mut poll_signals).await;
-            let first_at = std::time::Instant::now();
-            if sender.send(signal).is_ok() {
-                notify();
-                signal = poll_fn(&mut poll_signals).await;
-                while first_at.elapsed() < Self::REPEAT_WINDOW {
-                    signal = poll_fn(&mut poll_signals).await;
+        let mut first_at: Option<std::time::Instant> = None;
+
+        spawn_signal_thread(Listener::unless_ignored, move |signal| {
+            if let Some(first_at) = first_at {
+                if first_at.elapsed() >= Self::REPEAT_WINDOW {
+                    terminate_by(signal);
                 }
+                return;
             }
-            terminate_by(signal);
-        };
-        std::thread::Builder::new()
-            .name("signals".into())
-            .spawn(move || runtime.block_on(watch))?;
+
+            first_at = Some(std::time::Instant::now());
+            match sender.send(signal) {
+                Ok(()) => notify(),
+                // The guard was dropped, so nothing is left to clean up.
+                Err(_) => terminate_by(signal),
+            }
+        })?;
         Ok(DeferredTermination(received))
     }
 }

@@ -2,7 +2,9 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::Stdio;
+use std::time::Duration;
 
+use compat::wait_until;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::Workspace;
@@ -53,4 +55,21 @@ fn an_interrupted_run_removes_its_znodes() {
         assert_eq!(run.wait().unwrap().signal(), Some(signal.as_raw()), "{arguments}");
         assert_eq!(workspace.stdout("rookeeper ls /"), "zookeeper\n", "{arguments}");
     }
+}
+
+#[test]
+fn a_further_signal_ends_a_cleanup_that_hangs() {
+    let mut workspace = Workspace::new();
+    let script = "exec rookeeper bench watches --count 2 --hold --timeout 600";
+    let mut run = workspace.command(script).stdin(Stdio::piped()).spawn().unwrap();
+    workspace
+        .stdout("until rookeeper find / | grep -c '/bench/r.*/'; do test $SECONDS -lt 60; done");
+    workspace.server.as_mut().unwrap().signal(Signal::STOP).unwrap();
+
+    let has_ended = || {
+        kill_process(Pid::from_child(&run), Signal::TERM)?;
+        Ok(run.try_wait()?.is_some())
+    };
+    wait_until("the run ends", Duration::from_secs(20), has_ended).unwrap();
+    assert_eq!(run.wait().unwrap().signal(), Some(Signal::TERM.as_raw()));
 }
