@@ -172,7 +172,8 @@ pub fn prefer_member(
     named: ConnectionOptions,
     member: Option<ConnectionOptions>,
 ) -> ConnectionOptions {
-    let member = member.filter(|_| !named.has_server_option());
+    let equals_variable = std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == named.server);
+    let member = member.filter(|_| equals_variable || !named.is_server_named());
     let Some((local, member)) = member.and_then(|it| Some((it.settings.local.clone()?, it))) else {
         return named;
     };

@@ -32,8 +32,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 pub struct ConnectionOptions<const HAS_AUTH_AND_TIMEOUT: bool = true> {
     /// The connect string.
     pub server: String,
-    /// True if `--server` or its variable is set.
-    pub is_server_named: bool,
+    /// Where `server` comes from.
+    pub server_source: ValueSource,
     /// The value of `--timeout`, whose meaning depends on the command.
     pub timeout: Option<Duration>,
     /// What the other options and the Java client's properties specify.
@@ -46,7 +46,13 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
     /// True if `--server` itself names the servers, and not its variable.
     #[must_use]
     pub fn has_server_option(&self) -> bool {
-        self.is_server_named && !std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == self.server)
+        self.server_source == ValueSource::CommandLine
+    }
+
+    /// True if `--server` or its variable is set.
+    #[must_use]
+    pub fn is_server_named(&self) -> bool {
+        self.server_source != ValueSource::DefaultValue
     }
 
     /// Replaces the servers with the one that `--config` names.
@@ -61,7 +67,7 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
 
         let local = member.local_member(self.settings.security.tls().is_some());
         self.server = local.address.to_string();
-        self.is_server_named = false;
+        self.server_source = ValueSource::DefaultValue;
         self.settings.local = Some(local);
         self.member = Some(member.clone());
         Ok(())
@@ -74,7 +80,7 @@ impl ConnectionOptions {
     pub fn for_server(server: String) -> ConnectionOptions {
         ConnectionOptions {
             server,
-            is_server_named: true,
+            server_source: ValueSource::CommandLine,
             timeout: None,
             settings: ClientSettings::default(),
             member: None,
@@ -145,7 +151,7 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> FromArgMatches for ConnectionOptions<HAS_
         let settings = properties::load(&SecurityOptions::from_arg_matches(matches)?, auth);
         let mut options = ConnectionOptions {
             server: matches.get_one::<String>("server").expect("it has a default").clone(),
-            is_server_named: matches.value_source("server") != Some(ValueSource::DefaultValue),
+            server_source: matches.value_source("server").unwrap_or(ValueSource::DefaultValue),
             timeout: optional.and_then(|it| it.get_one("timeout")).copied(),
             settings: settings.map_err(|error| clap::Error::raw(ErrorKind::InvalidValue, error))?,
             member: None,

@@ -45,7 +45,7 @@ pub fn run(arguments: Arguments) -> CommandResult<u8> {
 
     // The default, localhost:2181, may belong to another ensemble than the source.
     let connection = match own {
-        _ if connection.is_server_named && !options.words().is_empty() => {
+        _ if connection.is_server_named() && !options.words().is_empty() => {
             crate::local::prefer_member(connection, own)
         }
         Some(own) => own,

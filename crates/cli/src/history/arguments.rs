@@ -39,7 +39,7 @@ pub fn run(Arguments { question, clients_from, source, connection }: &Arguments)
     let (servers, chroot) = connection.server.split_once('/').unwrap_or((&connection.server, ""));
     if connection.has_server_option() || !chroot.is_empty() {
         undo_options.extend(["--server".into(), servers.into()]);
-    } else if own.is_none() && !connection.is_server_named {
+    } else if own.is_none() && !connection.is_server_named() {
         undo_options.extend(["--server".into(), "SERVERS".into()]);
     }
 

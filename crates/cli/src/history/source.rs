@@ -93,7 +93,7 @@ impl SourceOptions {
 pub fn sync_server(own: Option<ConnectionOptions>, named: ConnectionOptions) -> SyncServer {
     Arc::new(move |is_running| {
         let own = own.as_ref().filter(|it| it.server.parse().ok().is_none_or(is_listening));
-        let named = (is_running && named.is_server_named).then_some(&named);
+        let named = (is_running && named.is_server_named()).then_some(&named);
         let Some(options) = own.or(named) else { return Ok(None) };
         let advice = "to read whatever this member has logged, pass --no-sync";
         crate::direct::while_synced(options, Some).map_err(|error| error.advise(advice).text)

@@ -75,7 +75,7 @@ pub fn run(arguments: &Arguments, version: &str) -> Result<()> {
 
     let options = match &config {
         _ if arguments.no_sync => None,
-        _ if connection.is_server_named => Some(connection.clone()),
+        _ if connection.is_server_named() => Some(connection.clone()),
         Some(config) if config.ensemble.is_some() => {
             is_listening(client_address(config, connection))
                 .then(|| connect_to_member(config, connection))

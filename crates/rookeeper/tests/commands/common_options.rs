@@ -45,6 +45,7 @@ fn each_kind_of_command_reaches_the_configured_server_as_its_superuser() {
     here.expect("rookeeper get /app", 1, "permission");
     here.expect("rookeeper get /app --config absent.cfg", 2, "absent.cfg");
     here.expect("rookeeper get /app --config zoo.cfg --server $CLOSED", 2, "exclude each other");
+    here.expect("rookeeper get /app --config zoo.cfg --server $ROOKEEPER_SERVER", 2, "exclude");
 }
 
 #[test]
