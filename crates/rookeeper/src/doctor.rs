@@ -152,13 +152,15 @@ fn find_unreadable_locks(config: &ServerConfig) -> Vec<String> {
 
 /// Names the settings whose effect has changed, if an earlier release may have run here.
 fn print_upgrade_notes(request: &Request, config: &ServerConfig) {
-    if config.upgrade_notes.is_empty() {
+    let mut notes = config.upgrade_notes.clone();
+    notes.extend(cli::maintenance::limits::place(config).upgrade_note());
+    if notes.is_empty() {
         return;
     }
 
     let has_run = EarlierServer::find(config) == Some(EarlierServer::Rookeeper);
     if request.shows_all || (has_run && !members::is_up_to_date(config)) {
-        config.upgrade_notes.iter().for_each(|note| outln!("  ! {note}"));
+        notes.iter().for_each(|note| outln!("  ! {note}"));
     }
 }
 

@@ -75,6 +75,9 @@ pub fn run(Arguments { action, config }: &Arguments) -> CommandResult {
     let _turn = action.as_ref().and_then(|_| wait_for_turn(&config));
     let is_new = action.is_some() && place.path.try_exists().is_ok_and(|exists| !exists);
     let old = if is_new { Vec::new() } else { place.read().map_err(in_file)?.unwrap_or_default() };
+    if old.is_empty() {
+        warn_of_kept_rules(&place);
+    }
 
     let (name, words, done) = match action {
         Some(Action::Set { name, words }) => (name, Some(&words[..]), "set"),
@@ -110,6 +113,19 @@ pub fn run(Arguments { action, config }: &Arguments) -> CommandResult {
         }
     }
     Ok(())
+}
+
+/// The server takes an empty file for a failed write, so the file does not show the rules in force.
+fn warn_of_kept_rules(place: &LimitsPlace) {
+    let kept = place.saved_rules();
+    if kept.is_empty() || !place.path.exists() {
+        return;
+    }
+
+    eprint_line("warning: the file is empty, so the server keeps these rules until it changes:");
+    for rule in &kept {
+        eprint_line(&format!("  {}", limits_file::format_rule(rule)));
+    }
 }
 
 /// Keeps two commands from losing each other's change. Any user can take this lock, so the command

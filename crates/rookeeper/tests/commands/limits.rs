@@ -44,3 +44,25 @@ fn a_new_rule_says_whom_it_selects() {
         assert!(output.contains(expected), "{output}");
     }
 }
+
+#[test]
+fn an_empty_file_does_not_hide_the_rules_in_force() {
+    let here = Workspace::new();
+    here.stdout("rookeeper limits set old watches=9 --config zoo.cfg");
+    here.stdout(": > data/limits.conf");
+
+    for action in ["", "set new watches=8"] {
+        here.expect(&format!("rookeeper limits {action} --config zoo.cfg"), 0, "old watches=9");
+    }
+}
+
+#[test]
+fn doctor_names_a_file_that_0_1_2_ignored() {
+    let here = Workspace::new();
+    let is_named = || here.stdout("rookeeper doctor zoo.cfg --all").contains("group-writable");
+    here.stdout("rookeeper limits set old watches=9 --config zoo.cfg");
+    assert!(!is_named());
+
+    here.stdout("chmod g+w data/limits.conf");
+    assert!(is_named());
+}
