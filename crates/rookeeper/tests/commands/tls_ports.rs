@@ -143,6 +143,11 @@ fn a_reconfiguration_moves_the_secure_port_and_closes_the_plain_one() {
     let list = "rookeeper ls --trust-store certs/ca.pem --key-store certs/client-app.pem";
     workspace.stdout(&format!("{list} --server 127.0.0.1:{old}"));
 
+    let status = "CLIENT_JVMFLAGS='-Dzookeeper.ssl.trustStore.location=certs/ca.pem \
+        -Dzookeeper.ssl.keyStore.location=certs/client-app.pem' \
+        $SCRIPTS/zkServer.sh status $PWD/zoo.cfg >&2";
+    workspace.expect(status, 0, "Client SSL: false.\nMode: leader");
+
     let change = format!("reconfig -add '{peer};;127.0.0.1:{new}'");
     workspace.stdout(&format!("rookeeper shell --server 127.0.0.1:{plain} {change}"));
     for port in [plain, old] {
@@ -150,6 +155,7 @@ fn a_reconfiguration_moves_the_secure_port_and_closes_the_plain_one() {
         wait_until("the former port is closed", Duration::from_secs(60), is_closed).unwrap();
     }
     workspace.stdout(&format!("{list} --server 127.0.0.1:{new}"));
+    workspace.expect(status, 0, "Client SSL: true.\nMode: leader");
 }
 
 #[test]
