@@ -40,8 +40,8 @@ pub fn explain_obstacle(obstacle: Obstacle) -> String {
             "its files are incomplete, so it has no vote; start all voters".into()
         }
         Obstacle::DataLost(repair) => format!(
-            "its files are incomplete, and no voter is known to have all that it had; put the \
-             files back; {}",
+            "its files are incomplete, and no voter is known to hold the lost transactions; \
+             put the files back; {}",
             explain_repair(repair)
         ),
         Obstacle::DamagedVoter(ServerId(voter)) => format!(

@@ -125,8 +125,8 @@ export default {
   "if they are lost, see {command} on server {id}": "如果它们已丢失，请在服务器 {id} 上参阅 {command}",
   "its files are incomplete, so it has no vote": "文件不完整，因此没有投票权",
   "start all voters": "请启动所有投票成员",
-  "its files are incomplete, and no voter is known to have all that it had":
-    "文件不完整，且无法确认有投票成员持有其全部数据",
+  "its files are incomplete, and no voter is known to hold the lost transactions":
+    "文件不完整，且无法确认有投票成员持有丢失的事务",
   "put the files back": "请放回这些文件",
   "or, to use what is left, stop all members with this cause, run {command} on each, and start server {id} first":
     "如需使用剩余的数据，请停止所有报告此原因的成员，逐个运行 {command}，并最先启动服务器 {id}",

@@ -22,7 +22,7 @@ pub enum Obstacle {
     Uninitialized(Option<ServerId>),
     /// The server's files are damaged, so it has no vote.
     NoDatabase,
-    /// The server's files are damaged, all voters are present, and none has all that it has had.
+    /// The server's files are damaged, all voters are present, and none has the lost entries.
     DataLost(Repair),
     /// This voter has no database.
     DamagedVoter(ServerId),
