@@ -104,7 +104,7 @@ mutants! {
     ExistsWatchNotRestored "a client does not restore its exists watches"
     RemovedWatchSetAgain "a client restores a persistent watch that it had removed"
     RecursiveWatchGetsChildEvents "a recursive watch also receives NodeChildrenChanged (ZOOKEEPER-4475)"
-    PendingEphemeralsStay "closing a session misses the ephemerals whose creation is pending (ZOOKEEPER-3144)"
+    PendingEphemeralsStay "closing a session misses the ephemerals whose creation is pending"
     SnapshotHasLaterWrites "a snapshot includes changes made while it was written (ZOOKEEPER-3144)"
     AclUsesUncounted "loading a snapshot does not count the references to ACLs (ZOOKEEPER-3306)"
 
@@ -132,7 +132,7 @@ mutants! {
     GreatestIdWins "the election compares only server ids (ZOOKEEPER-1419)"
     AnyAckCounts "any ACK from a follower counts for all proposals"
     MovedSessionUnowned "the leader does not record the new server of a moved session"
-    ClosingSessionMoves "a closing session resumes on another server (ZOOKEEPER-2355)"
+    ClosingSessionMoves "a closing session resumes on another server"
     CredentialsNotResent "a client does not authenticate again after a reconnect"
     HistoryAckedEarly "a learner acknowledges NEWLEADER before the history is durable (ZOOKEEPER-3911, ZOOKEEPER-4646)"
     ProposalsAckedFirst "a learner acknowledges proposals before NEWLEADER (ZOOKEEPER-4685)"
