@@ -41,7 +41,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "tools",
         &["platform", "formats", "command", "inspect", "storage", "tls", "tree", "wire", "base"],
     ),
-    ("bench", &["tls", "sasl", "wire", "base"]),
+    ("bench", &["tls", "sasl", "base"]),
     (
         "ops",
         &["platform", "formats", "command", "inspect", "storage", "tree", "wire", "client", "base"],
