@@ -238,19 +238,20 @@ impl ClientBuilder {
 
     async fn connect(self) -> Result<Client, ConnectError> {
         let servers = self.servers.clone();
-        let patience = self.connect_timeout;
+        let timeout = self.connect_timeout;
         let client = self.start()?;
 
-        match client.wait_until_connected(patience).await {
+        match client.wait_until_connected(timeout).await {
             Ok(()) => Ok(client),
             Err(RequestError::SessionOver(end)) => Err(match client.last_connect_error() {
                 Some(cause) if end == SessionEnd::AuthFailed => ConnectError::Sasl { cause },
                 _ => end.into(),
             }),
-            Err(_) => {
-                let trouble = client.last_connect_error();
-                Err(ConnectError::Unreachable { servers, patience, trouble })
-            }
+            Err(_) => Err(ConnectError::Unreachable {
+                servers,
+                patience: timeout,
+                trouble: client.last_connect_error(),
+            }),
         }
     }
 }

@@ -92,10 +92,11 @@ impl Config {
         text: &str,
         include: fn(&mut Self, Include<'_>) -> Result<()>,
     ) -> Result<()> {
-        let mut section = Section::Other;
-        let mut depth = 0_usize;
         let text = text.trim_start_matches('\u{feff}');
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty()).peekable();
+
+        let mut section = Section::Other;
+        let mut depth = 0_usize;
         while let Some(line) = lines.next() {
             if line.starts_with(['#', ';']) {
                 continue;
