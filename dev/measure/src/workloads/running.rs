@@ -7,8 +7,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context, Result, bail};
-use compat::ensemble::{Ensemble, Id};
+use compat::ensemble::{Ensemble, Id, TIMEOUT};
 use compat::harness::usage::Usage;
+use compat::harness::wait::wait_until;
 use compat::slow_disk::with_fsync_delay;
 use compat::{Server, Settings, ports, workspace};
 
@@ -87,7 +88,15 @@ impl RunningServer {
             Some(kind) => {
                 let mut settings = settings(setup, folder);
                 settings.lines.extend(secure.iter().flat_map(|port| port.server_lines()));
-                Ok(Self::Standalone(Server::start(kind, &settings)?))
+                let server = Server::start(kind, &settings)?;
+
+                // Apache ZooKeeper serves on its plain port before it binds the secure one.
+                if let Some(secure) = secure {
+                    wait_until("the secure port is open", TIMEOUT, || {
+                        Ok(ports::listens(server.pid(), secure.address.port()))
+                    })?;
+                }
+                Ok(Self::Standalone(server))
             }
             None => Ok(Self::Null(NullServer::start(setup, folder)?)),
         }
