@@ -12,7 +12,7 @@ use rustls::pki_types::{ServerName, UnixTime};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, ClientConnection, ServerConfig, ServerConnection};
-use rustls::{SignatureScheme, SupportedCipherSuite};
+use rustls::{NamedGroup, SignatureScheme, SupportedCipherSuite};
 
 use crate::certificate::{Side, name_text};
 use crate::p521::P521;
@@ -65,6 +65,9 @@ impl Context {
 
         let mut provider =
             CryptoProvider { cipher_suites: settings.suites.clone(), ..default_provider() };
+        // The curves get Java's order. A Java server would otherwise take P-384, which costs it
+        // several times as much CPU as X25519.
+        provider.kx_groups.sort_by_key(|group| group.name() == NamedGroup::secp384r1);
         provider.kx_groups.push(&P521);
 
         let revocation =

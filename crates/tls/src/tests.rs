@@ -109,6 +109,22 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T, impl ToString>, cause: &
 }
 
 #[test]
+fn a_client_offers_the_curves_in_the_order_of_java() {
+    use rustls::NamedGroup::{X25519, X25519MLKEM768, secp256r1, secp384r1, secp521r1};
+
+    let client = endpoint(Purpose::Client, None, &Party::new("root", None, as_ca).chain, "");
+    let mut connection = client.context.connect("localhost", [127, 0, 0, 1].into()).unwrap();
+    let mut bytes = Vec::new();
+    connection.write_tls(&mut bytes).unwrap();
+
+    let mut acceptor = rustls::server::Acceptor::default();
+    acceptor.read_tls(&mut &bytes[..]).unwrap();
+    let accepted = acceptor.accept().unwrap().unwrap();
+    let expected = [X25519MLKEM768, X25519, secp256r1, secp384r1, secp521r1];
+    assert_eq!(accepted.client_hello().named_groups().unwrap(), expected);
+}
+
+#[test]
 fn chains_and_directly_trusted_certificates_are_accepted() {
     let root = Party::new("root", None, as_ca);
     let middle = Party::new("middle", Some(&root), as_ca);
