@@ -70,6 +70,7 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
         ensure!(kinds.into_iter().all(|now| now == kind), "not all members run {kind}");
         let pause = probe.longest_pause(Instant::now())?;
         println!("migrated to {kind}: longest pause in writes {} ms", pause.as_millis());
+        ensure!(pause.as_secs() < 30, "writes paused for too long");
     }
     Ok(())
 }

@@ -53,6 +53,7 @@ fn main() -> Result<()> {
         sessions.assert_alive()?;
         let pause_ms = probe.longest_pause(Instant::now())?.as_millis();
         println!("{step} complete; longest time without a write: {pause_ms} ms");
+        anyhow::ensure!(pause_ms < 30_000, "writes paused for too long");
     }
     drop(probe);
     for (step, kind) in steps {

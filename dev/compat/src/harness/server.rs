@@ -17,8 +17,9 @@ use crate::harness::usage::Usage;
 use crate::harness::wait::{wait_for, wait_until};
 use crate::harness::{ports, server_conditions};
 
-/// Time limit for a server to start serving, including log replay.
-const START_DEADLINE: Duration = Duration::from_secs(60);
+/// Time limit for a server to start serving, including log replay. Apache ZooKeeper needs a minute
+/// with the benchmark's 5M znodes.
+const START_DEADLINE: Duration = Duration::from_secs(120);
 /// Since 3.9.4, an Apache server that loses its leader under load occasionally exits with this
 /// message. It reloads its log while the last transaction is still being applied, and mistakes that
 /// for a gap.

@@ -30,8 +30,8 @@ pub struct Fixture<'a> {
     pub(super) secure: Option<SecurePort>,
     /// The tree's path and the measurements of its fill.
     pub(super) filled: Option<(String, Measurements)>,
-    /// True for a Java server until its first load.
-    pub(super) is_jvm_cold: bool,
+    /// The request mixes for which a Java server has had its warm-up.
+    pub(super) warm_mixes: Vec<&'static str>,
 }
 
 impl<'a> Fixture<'a> {
@@ -48,9 +48,16 @@ impl<'a> Fixture<'a> {
         let folder = folder.to_path_buf();
         let secure = setup.uses_tls.then(|| SecurePort::new(&folder)).transpose()?;
         let running = RunningServer::start(subject, setup, &folder, secure.as_ref())?;
-        let is_jvm_cold = subject == Subject::Java;
-        let mut fixture =
-            Self { setup, subject, scale, folder, running, secure, filled: None, is_jvm_cold };
+        let mut fixture = Self {
+            setup,
+            subject,
+            scale,
+            folder,
+            running,
+            secure,
+            filled: None,
+            warm_mixes: Vec::new(),
+        };
         if let (Some(tree), true) = (setup.tree, subject != Subject::Null) {
             fixture.filled = Some(fixture.fill(tree)?);
         }
@@ -156,20 +163,24 @@ impl<'a> Fixture<'a> {
         }
     }
 
-    /// Gives the JIT compiler extra time before the first load, which no earlier row has warmed up.
+    /// Gives the JIT compiler extra time before the first load of each mix, because gets do not
+    /// warm up the code for sets.
     fn warm_up_jvm(&mut self, work: &Work) -> Result<()> {
-        if let Work::Load(traffic)
+        let (Work::Load(traffic)
         | Work::LoadWithCpu(traffic)
         | Work::LoadOnFollower(traffic)
-        | Work::Isolation(HeavyClient::Load(traffic), _) = work
-            && std::mem::take(&mut self.is_jvm_cold)
-        {
-            let traffic = Traffic { connections: 32, outstanding: 16, ..*traffic };
-            let length =
-                RunLength::Time { measured: 4 * self.scale.warm_up, warm_up: Duration::ZERO };
-            self.tool().load(&traffic, length, self.path())?;
+        | Work::Isolation(HeavyClient::Load(traffic), _)) = work
+        else {
+            return Ok(());
+        };
+        if self.subject != Subject::Java || self.warm_mixes.contains(&traffic.mix) {
+            return Ok(());
         }
-        Ok(())
+        self.warm_mixes.push(traffic.mix);
+
+        let traffic = Traffic { connections: 32, outstanding: 16, ..*traffic };
+        let length = RunLength::Time { measured: 4 * self.scale.warm_up, warm_up: Duration::ZERO };
+        self.tool().load(&traffic, length, self.path()).map(drop)
     }
 
     pub(super) fn address(&self) -> SocketAddr {
