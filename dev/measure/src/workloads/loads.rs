@@ -73,7 +73,14 @@ impl Fixture<'_> {
                 .property(format!("zookeeper.nio.numSelectorThreads={threads}"));
             let kind = self.subject.kind().context("the null server has one thread")?;
             let running = RunningServer::Standalone(Server::start(kind, &settings)?);
-            let mut fixture = Fixture { running, folder, secure: None, filled: None, ..*self };
+            let mut fixture = Fixture {
+                running,
+                folder,
+                secure: None,
+                filled: None,
+                warm_mixes: Vec::new(),
+                ..*self
+            };
             let tree = TreeSpec { keys: 100_000, shape: "flat", value_bytes: Some(100) };
             fixture.filled = Some(fixture.fill(tree)?);
             let seconds = fixture.cpu_s_per_million(traffic, operations)?;
