@@ -17,9 +17,10 @@ use crate::harness::usage::Usage;
 use crate::harness::wait::{wait_for, wait_until};
 use crate::harness::{ports, server_conditions};
 
-/// Time limit for a server to start serving, including log replay. Apache ZooKeeper needs a minute
-/// with the benchmark's 5M znodes.
-const START_DEADLINE: Duration = Duration::from_secs(120);
+/// Time limit for a server to start serving, including log replay.
+const START_DEADLINE: Duration = Duration::from_secs(60);
+/// Apache ZooKeeper needs a minute to start with the benchmark's 5M znodes.
+const JAVA_START_DEADLINE: Duration = Duration::from_secs(120);
 /// Since 3.9.4, an Apache server that loses its leader under load occasionally exits with this
 /// message. It reloads its log while the last transaction is still being applied, and mistakes that
 /// for a gap.
@@ -431,7 +432,10 @@ impl Server {
 
     /// Waits until the server serves, and returns the time of the first reply that showed it.
     fn wait_until_serving(&mut self, probe: Probe) -> Result<Instant> {
-        let end = Instant::now() + START_DEADLINE;
+        let is_java = matches!(self.kind, Kind::Java(_));
+        let deadline = if is_java { JAVA_START_DEADLINE } else { START_DEADLINE };
+
+        let end = Instant::now() + deadline;
         while Instant::now() < end {
             self.restart_after_known_crash()?;
             if let Some(status) = self.child.try_wait()? {
@@ -447,12 +451,7 @@ impl Server {
             }
             thread::sleep(probe.interval);
         }
-        bail!(
-            "{} is not serving after {} s\n{}",
-            self.kind,
-            START_DEADLINE.as_secs(),
-            self.log_tail()
-        )
+        bail!("{} is not serving after {} s\n{}", self.kind, deadline.as_secs(), self.log_tail())
     }
 }
 
