@@ -121,7 +121,7 @@ fn list_generations(
     for snapshot in snapshots.iter().filter(|snapshot| snapshot.file.zxid < end) {
         // History cannot start at an invalid snapshot, so that counts toward the next older one.
         snapshot_bytes += size(&snapshot.file.path);
-        if !snapshot.looks_valid {
+        if snapshot.is_invalid() {
             continue;
         }
 

@@ -45,6 +45,7 @@ const CHANGES: &[&str] = &[
     "echo x > $V/rookeeper.synced",
     "echo x > $V/rookeeper.quarantine",
     "echo x > $V/rookeeper.standalone",
+    "chmod 0 $V/snapshot.0",
     "chmod 0 $V/rookeeper.synced",
     "chmod 0 $V/rookeeper.ensemble",
     "umask 777; touch $V/rookeeper.quarantine",

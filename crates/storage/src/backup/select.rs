@@ -22,7 +22,7 @@ use crate::file_name::{FileName, LOCK_FILE};
 use crate::finding::{Case, Finding};
 use crate::layout::Layout;
 use crate::log::{LogReader, LogStep, Watermark, header_after, list_logs, needed_logs};
-use crate::snapshot::{Seen, SnapshotFile, candidates, verify_snapshot_stream};
+use crate::snapshot::{Candidate, Seen, SnapshotFile, candidates, verify_snapshot_stream};
 use crate::staging::JOURNAL;
 
 /// A running server can purge a file between its listing and its opening, and a read can overlap
@@ -191,10 +191,11 @@ fn select_once(
 
     // The error of the newest snapshot is the one that explains the most.
     let mut newest_error: Option<(Zxid, Error)> = None;
-    for candidate in all.iter().filter(|candidate| candidate.looks_valid) {
-        let snapshot = &candidate.file;
-        let later = all.iter().map(|other| other.file.zxid).filter(|zxid| *zxid > snapshot.zxid);
-        match select_from(disk, layout, snapshot, later.collect(), session, progress) {
+    let zxids: Vec<Zxid> = all.iter().map(|candidate| candidate.file.zxid).collect();
+    for snapshot in all.into_iter().filter_map(Candidate::into_valid) {
+        let snapshot = snapshot?;
+        let later = zxids.iter().copied().filter(|zxid| *zxid > snapshot.zxid);
+        match select_from(disk, layout, &snapshot, later.collect(), session, progress) {
             Ok(selected) => return Ok(selected),
             Err(_) if newest_error.as_ref().is_some_and(|(zxid, _)| *zxid > snapshot.zxid) => {}
             // An older snapshot needs the same log entries.

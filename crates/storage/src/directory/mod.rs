@@ -328,14 +328,14 @@ impl DataDirectory {
         let (later, earlier): (Vec<Candidate>, Vec<Candidate>) = candidates(&*self.disk, dir)?
             .into_iter()
             .partition(|candidate| candidate.file.zxid > upto);
-        let Some(remaining) = earlier.iter().find(|candidate| candidate.looks_valid) else {
+        let Some(remaining) = earlier.into_iter().find_map(Candidate::into_valid) else {
             return Err(Error::Directory {
                 path: dir.clone(),
                 what: format!("cannot truncate to {upto}: no snapshot is old enough"),
                 remedy: "remove dataDir's content, so that the server gets its data from the ensemble",
             });
         };
-        self.newest_snapshot.set(self.snapshot_zxid().min(Some(remaining.file.zxid)));
+        self.newest_snapshot.set(self.snapshot_zxid().min(Some(remaining?.zxid)));
 
         let removed: Vec<PathBuf> =
             later.into_iter().map(|candidate| candidate.file.path).collect();

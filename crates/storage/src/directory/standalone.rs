@@ -18,7 +18,7 @@ use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::file_name::STANDALONE_FILE;
 use crate::log::{LogCursor, list_logs};
-use crate::snapshot::{valid_snapshots, verify_snapshot};
+use crate::snapshot::{Candidate, candidates, verify_snapshot};
 use crate::staging::remove_if_exists;
 
 /// More than the longest line of a marker, in bytes.
@@ -118,11 +118,13 @@ impl DataDirectory {
     /// # Errors
     /// If the disk fails. The call can be repeated.
     pub fn undo_standalone_writes(&self, since: Zxid, last: Zxid) -> Result<bool, Error> {
-        let snapshots = valid_snapshots(&*self.disk, &self.layout.snap_dir, usize::MAX)?;
-        let base = snapshots.iter().find(|snapshot| snapshot.zxid <= since);
+        let snapshots = candidates(&*self.disk, &self.layout.snap_dir)?.into_iter();
+        let mut earlier = snapshots.filter(|snapshot| snapshot.file.zxid <= since);
+        let base = earlier.find_map(Candidate::into_valid).transpose()?;
+
         let is_recoverable = base.is_some_and(|base| {
             self.has_all(base.zxid, last, &mut |_, _| true)
-                && verify_snapshot(&*self.disk, base).is_ok()
+                && verify_snapshot(&*self.disk, &base).is_ok()
         });
         if !is_recoverable {
             return Ok(false);

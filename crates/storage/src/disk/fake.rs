@@ -50,6 +50,8 @@ struct State {
     dirs: Vec<PathBuf>,
     /// Paths that cannot be opened for writing.
     read_only: Vec<PathBuf>,
+    /// Paths that cannot be opened at all.
+    unreadable: Vec<PathBuf>,
     /// The silent fault that hits the next write.
     silent_fault: Option<SilentFault>,
     calls: u64,
@@ -276,6 +278,11 @@ impl FakeDisk {
         self.state().read_only.push(path.to_owned());
     }
 
+    /// Denies all access to the file's content.
+    pub fn set_unreadable(&self, path: &Path) {
+        self.state().unreadable.push(path.to_owned());
+    }
+
     /// All files, sorted by path.
     #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {
@@ -370,7 +377,8 @@ impl Disk for FakeDisk {
         state.atomic_call()?;
 
         let file = state.find(path)?;
-        if access == Access::Write && state.read_only.iter().any(|protected| protected == path) {
+        let is_among = |paths: &[PathBuf]| paths.iter().any(|protected| protected == path);
+        if is_among(&state.unreadable) || access == Access::Write && is_among(&state.read_only) {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
 

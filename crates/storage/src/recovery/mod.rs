@@ -299,7 +299,7 @@ impl Recovery<'_> {
     ) -> Result<(Tree, KnownDigest, Origin), Error> {
         for candidate in &scan.snapshots {
             let file = &candidate.file;
-            if !candidate.looks_valid {
+            if candidate.is_invalid() {
                 self.skip_snapshot(Case::SnapshotCutShort, &file.path, file.zxid, String::new());
                 continue;
             }

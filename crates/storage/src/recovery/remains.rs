@@ -61,7 +61,7 @@ fn find_loadable(scan: &DirectoryScan, refusal: &Finding) -> Zxid {
     }
 
     // An absent log is found before anything is read, so only the names are known.
-    let snapshot = scan.snapshots.iter().find(|candidate| candidate.looks_valid);
+    let snapshot = scan.snapshots.iter().find(|candidate| !candidate.is_invalid());
     let named = snapshot.map(|snapshot| snapshot.file.zxid).max(scan.logs.last().copied());
     refusal.zxid.or(named).unwrap_or(Zxid::ZERO)
 }

@@ -24,39 +24,54 @@ pub struct SnapshotFile {
 }
 
 /// A file with a snapshot's name.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(crate) struct Candidate {
     pub(crate) file: SnapshotFile,
-    /// True if it passes Java's quick check: an uncompressed file must end with a seal, and a
-    /// compressed one must start with its magic number.
-    pub(crate) looks_valid: bool,
+    /// Whether it passes Java's quick check, or why it could not be read.
+    check: Result<bool, Error>,
+}
+
+impl Candidate {
+    /// True if it was read and failed the quick check. An unreadable file may well be intact.
+    pub(crate) fn is_invalid(&self) -> bool {
+        matches!(self.check, Ok(false))
+    }
+
+    /// The file or the error from reading it, unless it is invalid.
+    pub(crate) fn into_valid(self) -> Option<Result<SnapshotFile, Error>> {
+        self.check.map(|has_passed| has_passed.then_some(self.file)).transpose()
+    }
 }
 
 /// Returns up to `limit` snapshots that pass the quick check, newest first. Their content may still
 /// be corrupt.
 ///
 /// # Errors
-/// Returns an error if the directory or a file cannot be read.
+/// Returns an error if the directory cannot be read, or a file that might be among the results.
 pub fn valid_snapshots(
     disk: &dyn Disk,
     dir: &Path,
     limit: usize,
 ) -> Result<Vec<SnapshotFile>, Error> {
-    let valid = candidates(disk, dir)?.into_iter().filter(|c| c.looks_valid);
-    Ok(valid.map(|c| c.file).take(limit).collect())
+    candidates(disk, dir)?.into_iter().filter_map(Candidate::into_valid).take(limit).collect()
 }
 
 /// All files with a snapshot's name, newest first.
+///
+/// A file that this user may not read is an error here only if a start would load it. Like Java, a
+/// server runs beside an older one, which a run as root may have left. A disk fault always counts.
 pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, Error> {
     let entries = disk.list(dir).map_err(Error::io("list", dir))?;
     let mut found = Vec::new();
     for entry in entries.iter().filter(|entry| entry.is_file) {
         if let Some(FileName::Snapshot(zxid, compression)) = FileName::parse(&entry.name) {
             let path = dir.join(&entry.name);
-            match probe(disk, path, zxid, compression) {
+            let mut file = SnapshotFile { path, zxid, compression, bytes: 0 };
+            match probe(disk, &mut file) {
                 // Purged since the listing.
                 Err(Error::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {}
-                probed => found.push(probed?),
+                Err(error) if !is_denied(&error) => return Err(error),
+                check => found.push(Candidate { file, check }),
             }
         }
     }
@@ -65,30 +80,35 @@ pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, 
         let newest_first = b.file.zxid.cmp(&a.file.zxid);
         newest_first.then(a.file.compression.cmp(&b.file.compression))
     });
+
+    if let Some(newest) = found.iter().position(|candidate| !candidate.is_invalid())
+        && found[newest].check.is_err()
+    {
+        found.remove(newest).check?;
+    }
     Ok(found)
 }
 
-fn probe(
-    disk: &dyn Disk,
-    path: PathBuf,
-    zxid: Zxid,
-    compression: Compression,
-) -> Result<Candidate, Error> {
-    let file = disk.open(&path, Access::Read).map_err(Error::io("open", &path))?;
-    let bytes = file.length().map_err(Error::io("read", &path))?;
+fn is_denied(error: &Error) -> bool {
+    matches!(error, Error::Io { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
+}
 
-    let (at, expected): (u64, &[u8]) = match compression {
-        Compression::None => (bytes.saturating_sub(5), b"\0\0\0\x01/"),
+/// Sets the snapshot's length, and runs Java's quick check: an uncompressed file must end with a
+/// seal, and a compressed one must start with its magic number.
+fn probe(disk: &dyn Disk, snapshot: &mut SnapshotFile) -> Result<bool, Error> {
+    let path = &snapshot.path;
+    let file = disk.open(path, Access::Read).map_err(Error::io("open", path))?;
+    snapshot.bytes = file.length().map_err(Error::io("read", path))?;
+
+    let (at, expected): (u64, &[u8]) = match snapshot.compression {
+        Compression::None => (snapshot.bytes.saturating_sub(5), b"\0\0\0\x01/"),
         Compression::Gzip => (0, b"\x1f\x8b"),
         Compression::Snappy => (0, &snappy::MAGIC),
     };
     let mut edge = [0; 8];
     let edge = &mut edge[..expected.len()];
-    let read = file.read_at(edge, at).map_err(Error::io("read", &path))?;
+    let read = file.read_at(edge, at).map_err(Error::io("read", path))?;
 
-    let long_enough = compression != Compression::None || bytes >= 10;
-    Ok(Candidate {
-        looks_valid: long_enough && read == edge.len() && edge == expected,
-        file: SnapshotFile { path, zxid, compression, bytes },
-    })
+    let long_enough = snapshot.compression != Compression::None || snapshot.bytes >= 10;
+    Ok(long_enough && read == edge.len() && edge == expected)
 }

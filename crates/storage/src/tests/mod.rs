@@ -13,6 +13,7 @@ mod recovery;
 mod retention;
 mod snapshot;
 mod staging;
+mod unreadable;
 mod writers;
 
 use std::ops::RangeInclusive;
