@@ -9,7 +9,7 @@ use clap::ArgMatches;
 use command::{CommandError, CommandResult, eprint_line};
 use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv};
 use ops::LocalMember;
-use rookeeper_client::Server;
+use rookeeper_client::{Client, Server};
 use storage::DirectoryOptions;
 
 use crate::connection::{ConnectionOptions, TIMEOUT, jvm_variable};
@@ -172,24 +172,33 @@ pub fn prefer_member(
     named: ConnectionOptions,
     member: Option<ConnectionOptions>,
 ) -> ConnectionOptions {
-    let equals_variable = std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == named.server);
-    let member = member.filter(|_| equals_variable || !named.is_server_named());
+    let member = member.filter(|_| equals_variable(&named.server) || !named.is_server_named());
     let Some((local, member)) = member.and_then(|it| Some((it.settings.local.clone()?, it))) else {
         return named;
     };
 
+    if !lists_member(&named.server, &local) {
+        eprint_line("note: ROOKEEPER_SERVER names other servers; unset it to be a local operator");
+        return named;
+    }
+
+    ConnectionOptions { server: format!("{}{}", member.server, chroot(&named)), ..member }
+}
+
+/// True if `ROOKEEPER_SERVER` has this connect string.
+pub(crate) fn equals_variable(servers: &str) -> bool {
+    std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == servers)
+}
+
+/// True if the connect string has an address of the member.
+pub(crate) fn lists_member(servers: &str, local: &LocalMember) -> bool {
     let is_member = |it: &Server| {
         // Only an address of this machine can be bound.
         let is_here = || UdpSocket::bind((base::resolvable_host(&it.host), 0)).is_ok();
         *it == local.address
             || it.port == local.address.port && local.address.host == "127.0.0.1" && is_here()
     };
-    if !named.servers().is_ok_and(|servers| servers.iter().any(is_member)) {
-        eprint_line("note: ROOKEEPER_SERVER names other servers; unset it to be a local operator");
-        return named;
-    }
-
-    ConnectionOptions { server: format!("{}{}", member.server, chroot(&named)), ..member }
+    Client::connect(servers).servers().is_ok_and(|servers| servers.iter().any(is_member))
 }
 
 fn chroot(connection: &ConnectionOptions) -> &str {

@@ -15,7 +15,7 @@ use ops::members::{Inspector, find_tls_ports};
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Client, Server};
 
-use crate::local::{MEMBER_ID, MemberConfig};
+use crate::local::{MEMBER_ID, MemberConfig, equals_variable, lists_member};
 use security::SecurityOptions;
 
 pub(crate) use diagnosis::{ConnectProblem, diagnose_connection, explain_oversized_reply};
@@ -57,15 +57,21 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
 
     /// Replaces the servers with the one that `--config` names.
     fn use_member(&mut self, member: &MemberConfig) -> Result<(), clap::Error> {
-        if self.has_server_option() {
+        let local = member.local_member(self.settings.security.tls().is_some());
+        let has_chroot = self.server.split_once('/').is_some_and(|(_, chroot)| !chroot.is_empty());
+
+        // Scripts for 0.1.2 may repeat the variable in `--server`. That is safe to accept only if
+        // both options lead to the same znodes.
+        let is_redundant =
+            || equals_variable(&self.server) && !has_chroot && lists_member(&self.server, &local);
+        if self.has_server_option() && !is_redundant() {
             let conflict = "--config and --server exclude each other";
             return Err(clap::Error::raw(ErrorKind::ArgumentConflict, conflict));
         }
-        if self.server.split_once('/').is_some_and(|(_, chroot)| !chroot.is_empty()) {
+        if has_chroot {
             eprint_line("note: with --config, the chroot of ROOKEEPER_SERVER does not apply");
         }
 
-        let local = member.local_member(self.settings.security.tls().is_some());
         self.server = local.address.to_string();
         self.server_source = ValueSource::DefaultValue;
         self.settings.local = Some(local);

@@ -45,7 +45,16 @@ fn each_kind_of_command_reaches_the_configured_server_as_its_superuser() {
     here.expect("rookeeper get /app", 1, "permission");
     here.expect("rookeeper get /app --config absent.cfg", 2, "absent.cfg");
     here.expect("rookeeper get /app --config zoo.cfg --server $CLOSED", 2, "exclude each other");
-    here.expect("rookeeper get /app --config zoo.cfg --server $ROOKEEPER_SERVER", 2, "exclude");
+}
+
+#[test]
+fn a_server_that_repeats_its_variable_must_agree_with_the_configuration() {
+    let here = locked_member();
+    let get = "rookeeper get /app --config zoo.cfg --server $ROOKEEPER_SERVER";
+
+    assert!(here.stdout(get).contains("secret"));
+    here.expect(&format!("ROOKEEPER_SERVER=$CLOSED; {get}"), 2, "exclude");
+    here.expect(&format!("ROOKEEPER_SERVER=$ROOKEEPER_SERVER/chroot; {get}"), 2, "exclude");
 }
 
 #[test]
