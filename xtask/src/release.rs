@@ -11,7 +11,7 @@ use crate::process::{run, run_lines, run_quiet};
 use crate::{cargo, workspace};
 
 /// The commit of each release, oldest first.
-pub const RELEASES: [&str; 4] = ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b"];
+pub const RELEASES: [&str; 5] = ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3"];
 
 /// The crates whose API is stable.
 const PUBLIC_CRATES: [&str; 2] = ["rookeeper-client", "rookeeper-recipes"];

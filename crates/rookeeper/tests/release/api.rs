@@ -110,3 +110,29 @@ mod commit_3c3acd05 {
         semaphore services shared_value shards ttl_node
     }
 }
+
+#[path = "fixtures/d6ddecb3/api"]
+mod commit_d6ddecb3 {
+    #[rustfmt::skip]
+    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
+    mod client {
+        pub mod configuration;
+        pub mod lock;
+        pub mod servers;
+    }
+
+    #[rustfmt::skip]
+    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
+    #[path = "recipes/main.rs"]
+    mod recipes;
+
+    #[rustfmt::skip]
+    #[allow(deprecated, clippy::all, reason = "written against the release")]
+    mod traits;
+
+    example_tests! {
+        barrier cache configuration counter double_barrier jobs leader_latch leader_selector
+        member monitor multi_lock mutex names numbers persistent_node queue read_write_lock
+        semaphore services shared_value shards ttl_node
+    }
+}

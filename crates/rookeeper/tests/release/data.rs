@@ -39,6 +39,14 @@ fixture_tests! {
     staged_keeping_old_files
 }
 
+fixture_tests! {
+    commit_d6ddecb3 = "d6ddecb3", "data", check_directory:
+    standalone_stopped standalone_killed member_stopped member_killed member_with_history
+    snapshot_gz snapshot_snappy separate_log_dir
+    staged_uncommitted staged_committed staged_log_installed staged_epoch_pending
+    staged_keeping_old_files member_run_standalone
+}
+
 #[test]
 fn ensemble_id_history_and_writers_stay_readable() -> Result<()> {
     for commit in &RELEASES[2..] {
@@ -49,6 +57,16 @@ fn ensemble_id_history_and_writers_stay_readable() -> Result<()> {
         assert_eq!(found, Records::read(&fixture)?, "{commit}");
     }
     Ok(())
+}
+
+#[test]
+fn standalone_runs_that_changed_no_znode_are_undone() -> Result<()> {
+    RELEASES[4..].iter().try_for_each(|it| check_standalone_run(it).context(*it))
+}
+
+#[test]
+fn saved_tails_stay_readable_until_a_purge() -> Result<()> {
+    RELEASES[4..].iter().try_for_each(|it| check_saved_tail(it).context(*it))
 }
 
 #[test]
@@ -141,6 +159,54 @@ fn check_expiry(mut server: Server) -> Result<()> {
         ensure!(session.exists(&format!("{root}/ttl-long"), false)?.is_some(), "expired early");
     }
     Ok(())
+}
+
+/// A member that cannot read the line in `rookeeper.standalone` keeps the run, with its session.
+fn check_standalone_run(release: &str) -> Result<()> {
+    let fixture = fixtures(release).join("data/member_run_standalone");
+    let id = SessionId(fs::read_to_string(fixture.join("session_id"))?.trim().parse()?);
+
+    let folder = tempfile::tempdir()?;
+    release::copy_dir(&fixture, folder.path())?;
+    let standalone = Server::start(Kind::rookeeper(), &release::settings(folder.path()))?;
+    Session::reconnect_by_id(standalone.addr(), id).context("resuming on a standalone server")?;
+
+    let folder = tempfile::tempdir()?;
+    let member = release::open(&Kind::rookeeper(), &fixture, folder.path())?;
+    ensure!(Session::reconnect_by_id(member.addr(), id).is_err(), "the run was not undone");
+    tree::ensure_equal(&Expected::read(&fixture)?.tree, &tree::read(member.addr())?)
+}
+
+/// Checks that a start keeps `truncated.log.*`, `txnlog` reads it, and a purge recognizes it.
+fn check_saved_tail(release: &str) -> Result<()> {
+    let fixture = fixtures(release).join("data/member_run_standalone");
+    let names = release::file_names(&fixture.join("data/version-2"))?;
+    let zxids = names.iter().find_map(|name| name.strip_prefix("truncated.log.")?.split_once('-'));
+    let (first, last) = zxids.context("the fixture has no tail")?;
+
+    let folder = tempfile::tempdir()?;
+    release::copy_dir(&fixture, folder.path())?;
+    let settings = release::single_member(release::settings(folder.path())).line("snapCount=2");
+    let server = Server::start(Kind::rookeeper(), &settings)?;
+    let tail = server.files().join(format!("truncated.log.{first}-{last}"));
+
+    let output = Command::new(workspace::binary()).args(["txnlog", "-d"]).arg(&tail).output()?;
+    ensure!(output.status.success(), "txnlog failed: {}", String::from_utf8_lossy(&output.stderr));
+    let dump = String::from_utf8_lossy(&output.stdout);
+    for txn in [format!("0x{first} createSession"), format!("0x{last} closeSession")] {
+        ensure!(dump.contains(&txn), "no {txn} in {dump}");
+    }
+
+    // A purge removes the tail once every snapshot that it keeps is newer.
+    let mut session = Session::open(server.addr(), SESSION_TIMEOUT_MS)?;
+    let mut purge = Command::new(workspace::binary());
+    purge.arg("purge").arg(server.data_dir()).args(["-n", "3"]);
+    wait_until("the tail is purged", TIMEOUT, || {
+        session.set_data("/", b"")?;
+        let output = purge.output()?;
+        ensure!(output.status.success(), "purge failed: {output:?}");
+        Ok(!tail.exists())
+    })
 }
 
 fn check_export(release: &str) -> Result<()> {

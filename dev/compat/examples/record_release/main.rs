@@ -7,6 +7,7 @@ mod content;
 mod dynamic;
 mod records;
 mod staged;
+mod standalone_run;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -63,6 +64,7 @@ fn main() -> Result<()> {
     recorder.standalone("separate_log_dir", Shutdown::Killed, Some("dataLogDir=txnlog"))?;
     recorder.member("member_killed", Shutdown::Killed)?;
     records::record(&recorder)?;
+    standalone_run::record(&recorder)?;
     if all {
         recorder.standalone("standalone_stopped", Shutdown::Stopped, None)?;
         for method in ["gz", "snappy"] {

@@ -42,6 +42,11 @@ fixture_tests! {
     log operators undo
 }
 
+fixture_tests! {
+    commit_d6ddecb3 = "d6ddecb3", "cli", check_group:
+    bench du find flags operators recipes server_script shell temporary tls
+}
+
 /// Distances from a client port to the quorum and election ports of `rookeeper ensemble`.
 const PEER_PORT_OFFSETS: [u16; 2] = [707, 1707];
 
