@@ -1,4 +1,4 @@
-//! An old snapshot that the user may not read fails only the work that needs it.
+//! Which operations of this crate fail beside an old snapshot that the user may not read.
 
 use std::sync::Arc;
 
