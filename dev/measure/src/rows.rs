@@ -719,7 +719,8 @@ pub static ROWS: &[Row] = &[
         "create and list 50k children, 4×40",
         &OLD_THREE,
         Work::Isolation(CreateAndList(50_000), Leader),
-        &[metric("get_p99_us", "p99 of a light client's get", Microseconds), THROUGHPUT],
+        // Apache ZooKeeper answers too few of these gets for a percentile.
+        &[metric("get_max_us", "longest get of a light client", Microseconds), THROUGHPUT],
     ),
     row(
         "OT-missed",
