@@ -96,8 +96,8 @@ async fn follow_runbook(
     leaked: usize,
 ) -> Result<()> {
     let steps: Vec<&str> = operator.script.lines().collect();
-    let [measure, plan, apply, measure_again] = steps[..] else {
-        bail!("expected four commands: {steps:?}");
+    let [measure, find_writers, plan, apply, measure_again] = steps[..] else {
+        bail!("expected five commands: {steps:?}");
     };
     let mut execute = |line: &str| contenders.run_beside(|| operator.execute(line));
     let mut before = client.children(LOCKS).await?;
@@ -105,6 +105,9 @@ async fn follow_runbook(
     let table = execute(measure)?;
     let in_first_row = table.lines().nth(1).and_then(parse_locks_row);
     ensure!(in_first_row.is_some_and(|znodes| znodes > leaked), "{table}");
+
+    let changes = execute(find_writers)?;
+    ensure!(changes.contains(BUSY_LOCK), "{changes}");
 
     let planned = execute(plan)?;
     ensure!(planned.starts_with(&format!("Delete {leaked} of ")), "{planned}");
@@ -195,7 +198,9 @@ impl Operator {
         // Java has no local operators, so the commands need a client's address and credentials.
         if matches!(bed.ensemble[member].kind(), Kind::Java(_)) {
             let endpoint = bed.endpoint();
-            script = script.replace("--config zoo.cfg", &format!("--server {}", endpoint.servers));
+            let server = format!("--server {}", endpoint.servers);
+            script = script.replace("--config zoo.cfg", &server);
+            script = script.replace("--recursive", "--recursive --config zoo.cfg");
 
             let options = endpoint.variables.iter().find(|(name, _)| *name == "JDK_JAVA_OPTIONS");
             if let Some((_, flags)) = options {
