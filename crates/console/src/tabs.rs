@@ -98,7 +98,7 @@ impl Tabs {
     }
 }
 
-fn start(builder: &ClientBuilder) -> Result<Client, ApiError> {
+pub(crate) fn start(builder: &ClientBuilder) -> Result<Client, ApiError> {
     builder.clone().start().map_err(|error| ApiError::invalid(error.to_string()))
 }
 

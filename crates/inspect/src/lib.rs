@@ -2,6 +2,7 @@
 //!
 //! - `history/`: the past changes and states of a subtree.
 //! - `usage/`: the size of each subtree.
+//! - `applications/`: which application a znode belongs to.
 //! - `archive/`: the format of a backup, with its reader and its writer.
 //! - `admin_port/`: fetches snapshots and history from a server.
 //! - `retention_file`: how much history a purge must keep.
@@ -9,6 +10,7 @@
 
 pub mod acl;
 pub mod admin_port;
+pub mod applications;
 pub mod archive;
 pub mod history;
 pub mod retention_file;

@@ -5,6 +5,7 @@
 //! - `undo/`: plans and applies the return of a subtree to an earlier moment.
 //! - `sessions/`: lists and closes the sessions of other clients.
 //! - `space/`: measures subtrees, finds old znodes and deletes them.
+//! - `permissions`: checks what a plan needs before its first write.
 //! - `session`, `local`: open a session, also as an operator of the member on this machine.
 //!
 //! Nothing here prints. Notices and progress go to callbacks.
@@ -15,6 +16,7 @@ mod interim_acl;
 mod json;
 mod local;
 pub mod members;
+mod permissions;
 mod progress;
 mod session;
 pub mod sessions;

@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 use base::Zxid;
 use command::Progress;
 use inspect::Result;
+use inspect::applications::{Applications, Recognizer};
 use inspect::archive::{ArchiveReader, DATA_PREFIX, damaged};
+use inspect::history::{Depth, Selection};
 use inspect::usage::{LogChanges, Totals, Usage, ZnodeSize};
 use storage::{
     DirectoryOptions, FileName, HistoryFiles, Layout, LogStream, RealDisk, Seen, SnapshotFile,
@@ -36,6 +38,8 @@ pub enum Files {
 pub struct FilesSummary {
     /// The sums of the whole subtree.
     pub total: Usage,
+    /// The applications in the whole tree.
+    pub applications: Applications,
     /// The last transaction that they include, unless a snapshot's name does not tell.
     pub zxid: Option<Zxid>,
 }
@@ -47,15 +51,25 @@ impl Files {
     /// Returns an error if a file is missing or damaged, or if `root` does not exist.
     pub fn measure(&self, root: &str, each: impl FnMut(Usage)) -> Result<FilesSummary> {
         let mut totals = Totals::new(each);
-        let visit = &mut |path: &str, size| totals.add(path, Some(size));
+        let selection = Selection { path: root.to_owned(), depth: Depth::Subtree };
+
+        // The znodes that reveal an application can lie outside the subtree.
+        let mut recognizer = Recognizer::default();
+        let visit = &mut |path: &str, size| {
+            recognizer.observe(path);
+            if selection.contains(path) {
+                totals.add(path, Some(size));
+            }
+        };
         let zxid = match self {
-            Files::Snapshot(path) => visit_snapshot_file(path, root, visit),
-            Files::Directory(dirs) => visit_directory(dirs, root, visit),
-            Files::Archive(path) => visit_archive(path, root, visit),
+            Files::Snapshot(path) => visit_snapshot_file(path, visit),
+            Files::Directory(dirs) => visit_directory(dirs, visit),
+            Files::Archive(path) => visit_archive(path, visit),
         }?;
 
         let total = totals.finish().ok_or_else(|| format!("Node does not exist: {root}"))?;
-        Ok(FilesSummary { total, zxid: (zxid >= Zxid::ZERO).then_some(zxid) })
+        let applications = recognizer.finish();
+        Ok(FilesSummary { total, applications, zxid: (zxid >= Zxid::ZERO).then_some(zxid) })
     }
 }
 
@@ -65,8 +79,6 @@ fn visit_snapshot(
     changes: &LogChanges,
     visit: Visit<'_>,
 ) -> Result<()> {
-    changes.visit_new_root(visit);
-
     // A snapshot in an archive has no length here. The archive's reader draws that bar.
     let mut progress = match file.bytes {
         0 => Progress::hidden(),
@@ -82,24 +94,24 @@ fn visit_snapshot(
         .map_err(describe_error)
 }
 
-fn visit_snapshot_file(path: &Path, root: &str, visit: Visit<'_>) -> Result<Zxid> {
+fn visit_snapshot_file(path: &Path, visit: Visit<'_>) -> Result<Zxid> {
     let file = crate::snapshot::identify(path).map_err(|error| error.text)?;
     let mut input =
         File::open(path).map_err(|error| format!("cannot open {}: {error}", path.display()))?;
 
-    visit_snapshot(&mut input, &file, &LogChanges::new(root, file.zxid), visit)?;
+    visit_snapshot(&mut input, &file, &LogChanges::new(file.zxid), visit)?;
     Ok(file.zxid)
 }
 
-fn visit_directory(dirs: &DirectoryOptions, root: &str, visit: Visit<'_>) -> Result<Zxid> {
+fn visit_directory(dirs: &DirectoryOptions, visit: Visit<'_>) -> Result<Zxid> {
     let layout = Layout::new(&dirs.data_dir, &dirs.data_log_dir);
     if !layout.snap_dir.exists() && dirs.data_dir.ends_with("version-2") {
         return Err("name the directory that contains version-2, as dataDir does".to_owned());
     }
 
-    let mut read = read_log(&layout, root);
+    let mut read = read_log(&layout);
     for _ in 1..ATTEMPTS {
-        read = read.or_else(|_| read_log(&layout, root));
+        read = read.or_else(|_| read_log(&layout));
     }
     let (files, changes) = read?;
 
@@ -107,7 +119,6 @@ fn visit_directory(dirs: &DirectoryOptions, root: &str, visit: Visit<'_>) -> Res
         let mut input = files.open_snapshot(file).map_err(describe_error)?;
         visit_snapshot(&mut input, file, &changes, visit)?;
     } else {
-        changes.visit_new_root(visit);
         for path in ["/", "/zookeeper", "/zookeeper/quota"] {
             changes.visit_stored(path, &StatPersisted::default(), None, visit);
         }
@@ -116,7 +127,7 @@ fn visit_directory(dirs: &DirectoryOptions, root: &str, visit: Visit<'_>) -> Res
 }
 
 /// Lists a directory, and reads the log after its newest snapshot.
-fn read_log<'a>(layout: &'a Layout, root: &str) -> Result<(HistoryFiles<'a>, LogChanges)> {
+fn read_log(layout: &Layout) -> Result<(HistoryFiles<'_>, LogChanges)> {
     let files = HistoryFiles::list(&RealDisk, layout).map_err(describe_error)?;
     let start = match files.snapshots.last() {
         Some(snapshot) if files.logs.is_empty() => {
@@ -132,7 +143,7 @@ fn read_log<'a>(layout: &'a Layout, root: &str) -> Result<(HistoryFiles<'a>, Log
         None => return Err(format!("{} has no complete snapshot", layout.snap_dir.display())),
     };
 
-    let mut changes = LogChanges::new(root, start);
+    let mut changes = LogChanges::new(start);
     let mut progress = Progress::bytes("reading the log", files.log_bytes(start));
     let mut recorded = Ok(());
     let read = files.read_log(start, &mut |entry, position| {
@@ -145,7 +156,7 @@ fn read_log<'a>(layout: &'a Layout, root: &str) -> Result<(HistoryFiles<'a>, Log
 }
 
 /// Reads the archive twice, because its log is needed first and is stored last.
-fn visit_archive(path: &Path, root: &str, visit: Visit<'_>) -> Result<Zxid> {
+fn visit_archive(path: &Path, visit: Visit<'_>) -> Result<Zxid> {
     if path.as_os_str() == "-" || path.metadata().is_ok_and(|it| !it.is_file()) {
         return Err("the archive is read twice, so it must be a regular file".to_owned());
     }
@@ -153,7 +164,7 @@ fn visit_archive(path: &Path, root: &str, visit: Visit<'_>) -> Result<Zxid> {
     let mut started = None;
     read_archive(path, |name, parsed, input| match (parsed, &mut started) {
         (Some(FileName::Snapshot(zxid, _)), None) => {
-            started = Some((LogChanges::new(root, zxid), LogStream::after(zxid)));
+            started = Some((LogChanges::new(zxid), LogStream::after(zxid)));
             Ok(())
         }
         (Some(FileName::Log(_)), Some((changes, log))) => {

@@ -15,7 +15,7 @@ async function showPlan(tab) {
   await tab.press("Clean up…");
   await tab.type("Unchanged for more than", "0");
   await tab.press("Show plan");
-  await tab.see("dialog h3", "Samples");
+  await tab.see("dialog h3", "Groups");
 }
 
 /** Makes every job look unfinished, so that a scenario can cancel it however fast the machine is. */
@@ -63,7 +63,7 @@ const scenarios = {
     const { url } = await cli.startConsole("--read-only");
     const tab = await Tab.open(page.context().browser(), "zh-CN");
     await tab.page.setViewportSize({ width: 360, height: 740 });
-    await tab.page.goto(`${url}#/space/app`);
+    await tab.page.goto(`${url}#/space/app/wide`);
     await tab.see(".icicle");
     assert.ok(await tab.page.locator("main").evaluate((it) => it.scrollWidth <= it.clientWidth));
 
@@ -76,17 +76,33 @@ const scenarios = {
     await tab.page.close();
   },
 
+  async "an application is named, and its plan cannot be applied"({ tab, page }) {
+    await tab.go("/space");
+    await tab.see("tbody tr", /^table.*ClickHouse/);
+    await tab.go("/space/table");
+    await tab.see(".notice", "This subtree has znodes of ClickHouse.");
+    assert.equal(await page.locator("button.primary:visible", { hasText: "Clean up" }).count(), 0);
+
+    await showPlan(tab);
+    await tab.see("dialog .notice", /ClickHouse owns 2 of these znodes/);
+    await tab.see("dialog tbody tr", /^1\/table\/mutations/);
+    await tab.checkAccessibility();
+    assert.deepEqual(await page.locator("dialog footer button").allInnerTexts(), ["Back", "Close"]);
+    await tab.confirm("Close");
+  },
+
   async "a cleanup needs a confirmation, and deletes only what its plan showed"({ tab, page }) {
     await tab.go("/space/locks");
     await tab.see("h1", "locks");
     await showPlan(tab);
-    await tab.see("dialog pre", /rookeeper find \/locks .*--empty --delete/);
+    await tab.see("dialog pre", /rookeeper find \/locks .*--maxdepth 1 --empty --delete/);
+    await tab.see("dialog tbody tr", /^2,000\/locks\/\*/);
     await tab.checkAccessibility();
 
     cli.create("/locks/late");
     cli.set("/locks/0007", "in use");
     await tab.press("Continue");
-    await tab.see("dialog pre", /rookeeper undo \/locks --to 0x\w+ --missing-only/);
+    await tab.see("dialog pre", /rookeeper undo \/locks --to 0x\w+ --missing-only --deleted-by 0x/);
     await tab.press("Delete 2,000 znodes");
     await page.getByLabel("No application needs these znodes").check();
     await tab.press("Delete 2,000 znodes");
@@ -98,8 +114,8 @@ const scenarios = {
   },
 
   async "a stopped cleanup still shows its undo command"({ tab, page }) {
-    await tab.go("/space/app");
-    await tab.see("td a", "wide");
+    await tab.go("/space/app/wide");
+    await tab.see("td", "790 smaller");
     await showPlan(tab);
     await tab.press("Continue");
     await page.getByLabel("No application needs these znodes").check();
@@ -117,6 +133,8 @@ runScenarios(scenarios, async (tab) => {
   createChildren("/app/wide", 800, 1000);
   createChildren("/locks", 2000, 4);
   cli.create("/locks/config", "kept");
+  for (const path of ["", "/mutations", "/replicas"]) cli.create(`/table${path}`);
+  createChildren("/table/block_numbers", 60, 6);
   cli.create("/secret", "", "--acl", "world:anyone:c");
   cli.create(`/${MARKUP}`);
 

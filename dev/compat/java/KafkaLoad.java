@@ -29,6 +29,7 @@ import org.apache.kafka.common.serialization.IntegerSerializer;
  * <p>The input line "progress" waits for more work of all three, and prints "progressed". The line "finish" stops them,
  * reads all topics from the start, and prints "verified" if each acknowledged message is there exactly once. No topic is
  * created between "hold" and "release". "setting N" waits until Kafka reports N as min.insync.replicas of "steady".
+ * "delete" creates a topic and deletes it.
  */
 public final class KafkaLoad {
     private static final String STEADY = "steady";
@@ -102,6 +103,10 @@ public final class KafkaLoad {
             case "release":
                 creation.release();
                 return "released";
+            case "delete":
+                createTopic(admin, new NewTopic("short-lived", 1, (short) 3));
+                admin.deleteTopics(List.of("short-lived")).all().get();
+                return "created and deleted a topic";
             case "setting":
                 ConfigResource topic = new ConfigResource(ConfigResource.Type.TOPIC, STEADY);
                 while (!admin.describeConfigs(List.of(topic)).all().get().get(topic).get(SETTING).value()

@@ -134,7 +134,7 @@ fn check_pages(kind: Kind) -> Result<()> {
 fn check_space(kind: Kind) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut server = Server::start(kind, &Settings::new(folder.path()))?;
-    run("space.js", &[server.addr().to_string()], &mut server, 6)
+    run("space.js", &[server.addr().to_string()], &mut server, 7)
 }
 
 fn run(

@@ -7,8 +7,8 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use super::pins::{
-    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_CONTAINERD, DEBIAN_KERBEROS, DEBIAN_NGINX, DEBIAN_PKI,
-    DEBIAN_PROMETHEUS, DEBIAN_PYTHON_KERBEROS,
+    DEBIAN, DEBIAN_CHROMIUM, DEBIAN_CLICKHOUSE, DEBIAN_CONTAINERD, DEBIAN_KERBEROS, DEBIAN_NGINX,
+    DEBIAN_PKI, DEBIAN_PROMETHEUS, DEBIAN_PYTHON_KERBEROS,
 };
 use super::{DEADLINE, Item, client, fetch_on_demand, text};
 use crate::process::run_lines;
@@ -23,6 +23,7 @@ pub(super) fn items() -> Vec<Item> {
     let mut items = vec![
         item("C client (Debian)", "deb", DEBIAN, download),
         item("certificate tools (Debian)", "pki", DEBIAN_PKI, download_with_missing),
+        item("ClickHouse (Debian)", "clickhouse-server", DEBIAN_CLICKHOUSE, download_with_missing),
         item("KDC (Debian)", "krb5", DEBIAN_KERBEROS, download),
         item("Kerberos for kazoo (Debian)", "python-kerberos", DEBIAN_PYTHON_KERBEROS, download),
         item("nginx (Debian)", "nginx", DEBIAN_NGINX, download),

@@ -183,6 +183,10 @@ pub const DEBIAN_PKI: &[&str] = &["gnutls-bin", "golang-cfssl", "libbcprov-java"
 /// Debian package: Prometheus, which runs the queries of the dashboard and the alert rules.
 pub const DEBIAN_PROMETHEUS: &[&str] = &["prometheus"];
 
+/// Debian packages: a ClickHouse with replicated tables. The libraries that it needs are added if
+/// the machine lacks them.
+pub const DEBIAN_CLICKHOUSE: &[&str] = &["clickhouse-common", "clickhouse-server"];
+
 /// Debian package: the reverse proxy in front of the console.
 pub const DEBIAN_NGINX: &[&str] = &["nginx"];
 

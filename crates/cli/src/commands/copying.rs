@@ -7,9 +7,9 @@ use command::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
 use formats::escape::escape_field;
 use ops::check_path;
 use ops::subtree::{
-    Counters, Skipped, SubtreeReader, WriteOptions, Znodes, check_movable, check_target_outside,
-    delete_copied, export, lacks_counters, read_subtree, stream_differences, ttl_notice,
-    write_subtree,
+    Counters, Skipped, SubtreeReader, WriteOptions, Znodes, check_movable, check_source_deletable,
+    check_target_outside, delete_copied, export, lacks_counters, read_subtree, stream_differences,
+    ttl_notice, write_subtree,
 };
 use rookeeper_client::Client;
 use serde_json::{Value, json};
@@ -68,19 +68,23 @@ fn notify(notice: &str) {
 }
 
 fn copy(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
-    let (copied, _) = copied(shell, args)?;
+    let (copied, _) = copied(shell, args, false)?;
     shell.print_summary(json!({ "path": args.word(2), "copied": copied.len() }));
     Ok(())
 }
 
 /// Copies a subtree. Returns the paths and versions of the source's znodes, and the number of
 /// znodes that were skipped.
-fn copied(shell: &Shell, args: &ParsedArgs) -> CommandResult<(Znodes, usize)> {
+fn copied(shell: &Shell, args: &ParsedArgs, is_move: bool) -> CommandResult<(Znodes, usize)> {
     let client = shell.client()?;
     let source = check_path(args.word(1))?;
     let target = check_path(args.word(2))?;
     check_target_outside(source, target)?;
     let (mut nodes, skipped) = shell.wait(read_subtree(&client, source, counters(args)?))??;
+    if is_move {
+        shell.wait(check_source_deletable(&client, source, &nodes))??;
+    }
+
     let (count, root_differs) = write(shell, target, &mut nodes, args)?;
     eprint_line(&format!("copied {count} znodes to {target}"));
     report_skipped(shell, &skipped)?;
@@ -143,7 +147,7 @@ fn rename(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let source = args.word(1);
     check_movable(check_path(source)?, check_path(args.word(2))?, args.has("f"))?;
 
-    let (copied, skipped) = copied(shell, args)?;
+    let (copied, skipped) = copied(shell, args, true)?;
     if skipped > 0 {
         return Err(CommandError::new(format!(
             "{source} was not deleted, because some znodes were not copied"

@@ -7,7 +7,7 @@ use command::{CommandError, CommandResult, eprint_if_terminal};
 use formats::escape::{escape_field, escape_lines};
 use inspect::usage::Usage;
 use ops::check_path;
-use ops::space::measure;
+use ops::space::{Measured, measure};
 use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
 use serde_json::{Value, json};
 
@@ -154,7 +154,8 @@ fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let row = |it: Usage| (Reverse(it.memory_bytes), it.path, it.znodes, it.bytes);
     let mut sums = Vec::new();
     let keep_child = |usage: Usage| sums.extend((usage.depth == 1).then(|| row(usage)));
-    let (total, unreadable) = shell.wait(measure(&client, root, &mut |_, _| {}, keep_child))??;
+    let Measured { total, unreadable, .. } =
+        shell.wait(measure(&client, root, &mut |_, _| {}, keep_child))??;
     sums.push(row(total));
     sums.sort_unstable();
 

@@ -7,8 +7,12 @@ use formats::escape::{escape_field, escape_json};
 use futures_util::future::join_all;
 use inspect::history::{Moment, Source};
 use ops::PathContext;
-use ops::undo::{Action, Chroot, Past, Plan, Row, UndoOptions, is_other_ensemble, other_ensemble};
-use rookeeper_client::{Client, Zxid};
+use ops::sessions::parse_session_id;
+use ops::undo::{
+    Action, Chroot, DeletedBy, Past, Plan, Row, Scope, UndoOptions, is_other_ensemble,
+    other_ensemble, topmost_missing,
+};
+use rookeeper_client::{Client, SessionId, Zxid};
 use serde_json::json;
 
 use super::{close_session, explain_session_error, open_session, parse_path, report};
@@ -43,9 +47,15 @@ pub fn run(arguments: Arguments) -> CommandResult<u8> {
     let Arguments { undo, source: options, connection } = arguments;
     let (source, own) = options.open(&connection)?;
 
+    // The command that a cleanup prints must mean the same, whatever `ROOKEEPER_SERVER` has.
+    let is_server_named = match undo.deleted_by {
+        Some(_) if own.is_some() => connection.has_server_option(),
+        _ => connection.is_server_named(),
+    };
+
     // The default, localhost:2181, may belong to another ensemble than the source.
     let connection = match own {
-        _ if connection.is_server_named() && !options.words().is_empty() => {
+        _ if is_server_named && !options.words().is_empty() => {
             crate::local::prefer_member(connection, own)
         }
         Some(own) => own,
@@ -81,6 +91,12 @@ struct Undo {
     /// Only create the znodes that are missing. Those that exist stay as they are.
     #[arg(long, conflicts_with = "prune")]
     missing_only: bool,
+
+    /// Only create what this session has deleted, and missing ancestors. With --config,
+    /// ROOKEEPER_SERVER then does not apply.
+    #[arg(long, value_name = "SESSION", value_parser = parse_session_id, requires = "missing_only")]
+    #[arg(conflicts_with = "prune")]
+    deleted_by: Option<SessionId>,
 
     /// Leave this znode and its descendants alone. Can be repeated.
     #[arg(long, value_name = "PATH", value_parser = parse_path)]
@@ -165,8 +181,21 @@ impl Undo {
         let before = self.before.map(|zxid| Moment::Zxid(Zxid(zxid.0.saturating_sub(1).max(0))));
         let to = self.to.or(before).expect("clap requires one of them");
         let chroot = Chroot::of(&connection.server);
-        let root = self.path.clone();
-        let read = move || Past::read(&source, chroot, &root, to, usize::MAX, &mut progress_bar());
+        let deleted_by =
+            self.deleted_by.map(|session| DeletedBy { session, root: self.path.clone() });
+
+        // The server removes the containers above the deleted znodes, also those above the path.
+        let mut root = self.path.clone();
+        if deleted_by.is_some()
+            && let Some(missing) = topmost_missing(client, &self.path).await
+        {
+            missing.clone_into(&mut root);
+        }
+
+        let read = move || {
+            let scope = Scope { chroot, root: &root, deleted_by: deleted_by.as_ref() };
+            Past::read(&source, scope, to, usize::MAX, &mut progress_bar())
+        };
         let past = tokio::task::spawn_blocking(read).await.map_err(CommandError::new)?;
         let past = past.map_err(CommandError::new)?;
         if let Some(evidence) = reached.and_then(|zxid| past.lacks(zxid)) {
@@ -198,14 +227,19 @@ impl Undo {
         plan.notes.iter().for_each(|note| eprint_line(&format!("note: {}", escape_field(note))));
 
         let requests = plan.requests();
-        let applied = if self.yes { plan.apply(client).await } else { Ok(()) };
+        let applied = if self.yes { plan.apply(client).await } else { Ok(0) };
+        if let Ok(count @ 1..) = applied {
+            eprint_line(&format!(
+                "note: other clients have created {count} of the znodes first; those keep their data"
+            ));
+        }
 
         if self.json {
             self.print_json(plan, self.yes && applied.is_ok());
         } else if self.yes && requests > 0 && applied.is_ok() {
             outln!("Applied.");
         }
-        applied.and_then(|()| plan.check_complete())
+        applied.and_then(|_| plan.check_complete())
     }
 
     /// Prints one object in pieces, because a large plan takes far more memory as JSON.

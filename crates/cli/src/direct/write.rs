@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use command::{CommandError, CommandResult, eprint_line};
 use ops::acl;
-use ops::subtree::{DELETE_BATCH, Subtree, delete_all};
+use ops::subtree::{Subtree, delete_subtree};
 use platform::terminal::END_OF_INPUT;
 use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
@@ -226,7 +226,7 @@ impl Operation for Delete {
         let path = &self.path;
         let count = if self.recursive {
             let paths = Subtree::load(client, path).await?.paths()?;
-            delete_all(client, &paths, DELETE_BATCH).await?;
+            delete_subtree(client, &paths).await?;
             paths.len()
         } else {
             client.delete(path).version(self.version.unwrap_or(-1)).await.map_err(|cause| {

@@ -4,7 +4,7 @@
 
 use inspect::history::{Clients, Depth, Listing, Moment, Selection, Server, Source, write_hunks};
 use ops::Login;
-use ops::undo::{Action, Chroot, Past, Plan, Row, UndoOptions};
+use ops::undo::{Action, Chroot, Past, Plan, Row, Scope, UndoOptions};
 use rookeeper_client::Client;
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
@@ -76,7 +76,8 @@ impl Api {
         let bytes_max = 2 * limits.subtree_data_bytes;
         let past = self.scan(tab, client, move |source, _, visibility| {
             let selection = Selection { path: chroot.to_server(&root), depth: Depth::Subtree };
-            let past = Past::read(source, chroot.clone(), &root, to, bytes_max, &mut |_, _| {})?;
+            let scope = Scope { chroot: chroot.clone(), root: &root, deleted_by: None };
+            let past = Past::read(source, scope, to, bytes_max, &mut |_, _| {})?;
             visibility.map_or(Ok(()), |it| it.check_undo(source, selection, to)).map(|()| past)
         });
         let past = past.await?;

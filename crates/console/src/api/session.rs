@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ops::{Credentials, Login};
-use rookeeper_client::{Client, Sasl, State};
+use rookeeper_client::{Client, ClientBuilder, Sasl, State};
 use serde_json::{Value, json};
 
 use super::{Api, Arguments, Reply};
@@ -13,15 +13,22 @@ use crate::limits::Limits;
 /// How long a request waits for a server. It covers an election.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Prepares a session with `servers`, without a tab's credentials.
+pub(super) fn builder(api: &Api, servers: &str) -> ClientBuilder {
+    let settings = &api.ensemble.settings;
+    let reply_bytes = u32::try_from(Limits::new(api.memory_bytes).reply_bytes).unwrap_or(u32::MAX);
+    settings
+        .connect_to(servers)
+        .allow_read_only()
+        .connect_timeout(CONNECT_TIMEOUT)
+        .response_bytes_max(settings.reply_bytes_max.unwrap_or(reply_bytes))
+}
+
 /// Starts a session. One without credentials needs no server yet, so the page also works while
 /// the ensemble is down.
 pub(super) async fn open(api: &Api, arguments: &Arguments) -> Reply {
     let Api { ensemble, tabs, .. } = api;
-    let builder = ensemble.settings.connect_to(&ensemble.servers).allow_read_only();
-    let reply_bytes = u32::try_from(Limits::new(api.memory_bytes).reply_bytes).unwrap_or(u32::MAX);
-    let builder = builder
-        .connect_timeout(CONNECT_TIMEOUT)
-        .response_bytes_max(ensemble.settings.reply_bytes_max.unwrap_or(reply_bytes));
+    let builder = builder(api, &ensemble.servers);
 
     if !arguments.has("scheme") {
         return Ok(json!({ "tab": tabs.open(builder, Login::Anonymous)? }));

@@ -94,7 +94,7 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
         return Err(ApiError::new("BadVersion", message));
     }
 
-    subtree::delete_all(client, &paths, subtree::DELETE_BATCH).await?;
+    subtree::delete_subtree(client, &paths).await?;
     Ok(json!({ "znodes": paths.len() }))
 }
 
@@ -113,6 +113,9 @@ pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits
     if is_move && skipped.count > 0 {
         let message = format!("{source} has ephemeral or unreadable znodes; nothing was moved");
         return Err(ApiError::new("Failed", message));
+    }
+    if is_move {
+        subtree::check_source_deletable(client, source, &znodes).await?;
     }
 
     let notices = Vec::from_iter(skipped.counter_notice());

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt};
+use inspect::applications::Recognizer;
 use ops::stat_json;
 use rookeeper_client::{Client, EventKind, Node, ReadError};
 use serde_json::{Value, json};
@@ -25,6 +26,9 @@ const STATS_IN_FLIGHT: usize = 32;
 const SCAN_BYTES_MAX: usize = 2 << 20;
 
 const PREVIEW_BYTES_MAX: usize = 8 << 10;
+
+/// Bounds the time to recognize the application of a wide directory.
+const RECOGNIZED_NAMES_MAX: usize = 100;
 
 /// A search by regular expression ends its reply early after this time.
 const REGEX_STEP: Duration = Duration::from_secs(1);
@@ -101,6 +105,9 @@ pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits
 
     let read = async |path: &str| {
         let mut value = list(client, path, sort, limits).await?;
+        if let Some(application) = recognize(path, &value["names"]) {
+            value["application"] = application.into();
+        }
         if let Some(pattern) = pattern {
             let name = path.rsplit('/').next().unwrap_or_default();
             value["hasName"] = pattern.matches_name(name).await?.into();
@@ -114,6 +121,16 @@ pub(super) async fn scan(client: &Client, arguments: &Arguments, limits: &Limits
     };
 
     read_each(arguments, limits.reads_in_flight, &|path| Box::pin(read(path))).await
+}
+
+/// The application that owns a directory, if the first of its children's names reveal that.
+fn recognize(path: &str, names: &Value) -> Option<&'static str> {
+    let names = names.as_array().filter(|it| !it.is_empty())?;
+    let mut recognizer = Recognizer::default();
+    for name in names.iter().take(RECOGNIZED_NAMES_MAX).filter_map(Value::as_str) {
+        recognizer.observe(&format!("{}/{name}", path.trim_end_matches('/')));
+    }
+    recognizer.finish().owners(path).pop_first()
 }
 
 /// Returns the stat of each path, and the start of its data as text.

@@ -104,6 +104,7 @@ import { ensembleName } from "./session.js";
  * @property {"NoNode" | "NoAuth"} [error]
  * @property {Stat} [stat]
  * @property {string[]} [names]
+ * @property {string} [application] The owner of the znode, if the names reveal it.
  * @property {string} [text]
  * @property {boolean} [hasName]
  * @property {string[] | null} [excerpt] The text before a match, the match, and the text after it.

@@ -51,6 +51,8 @@ export default {
   "invalid regular expression": "正则表达式无效",
   "nothing was moved": "未移动任何节点",
   "nothing was imported": "未导入任何节点",
+  "this client lacks {permissions}": "此客户端缺少 {permissions} 权限",
+  "{count} znodes refuse it in all": "共有 {count} 个节点拒绝此操作",
   "nothing was written": "未写入任何内容",
   "not an export file: {reason}": "不是导出文件：{reason}",
   "YAML of more than {count} bytes is not checked": "不检查超过 {count} 字节的 YAML",

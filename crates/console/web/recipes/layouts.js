@@ -19,10 +19,11 @@ const REPLICATION_TASKS = /\/replicas\/[^/]+\/queue$/;
  * The kind of recipe that the names of a znode's children reveal, and the names that take part.
  * @param {string} path
  * @param {string[]} all
+ * @param {string} [application] The owner of the znode.
  * @returns {{ kind?: string, names: string[] }}
  */
-export function kindByNames(path, all) {
-  if (/\/(providers|consumers)$/.test(path) && all.some(parseDubbo)) {
+export function kindByNames(path, all, application) {
+  if (application === "Dubbo" && all.some(parseDubbo)) {
     return { kind: "Dubbo", names: all.filter(parseDubbo) };
   }
   const [kind, pattern] = NAMES.find(([, it]) => all.some((name) => it.test(name))) ?? [];

@@ -154,7 +154,7 @@ function showRecipes(output, walk, wanted, signal) {
  * @param {import("../lib/api.js").Entry} entry
  */
 function collect(candidates, wanted, path, entry) {
-  const { kind, names } = kindByNames(path, entry.names ?? []);
+  const { kind, names } = kindByNames(path, entry.names ?? [], entry.application);
   if (kind && (!wanted || wanted === (kind === "Dubbo" ? "Member" : kind))) candidates.add(path);
   const isWaiter = kindByNames(parentOf(path), [nameOf(path)]).kind !== undefined;
   if (!isWaiter && mayBeMember(path, entry) && (!wanted || wanted === "Member")) candidates.add(parentOf(path));

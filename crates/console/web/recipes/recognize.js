@@ -29,8 +29,8 @@ export const mayBeMember = (path, { stat }) =>
 
 /** @param {string} path @param {AbortSignal} signal @returns {Promise<Recipe | undefined>} */
 export async function readRecipe(path, signal) {
-  const [{ names: all = [] } = {}] = await call("scan", { paths: [path] }, signal);
-  const { kind: named, names: found } = kindByNames(path, all);
+  const [{ names: all = [], application } = {}] = await call("scan", { paths: [path] }, signal);
+  const { kind: named, names: found } = kindByNames(path, all, application);
   const names = named && named !== "Dubbo" ? inTurn(found) : inNaturalOrder(found);
   const paths = names.slice(0, SHOWN_MAX).map((name) => join(path, name));
   const entries = paths.length > 0 ? await call("previews", { paths }, signal) : [];

@@ -7,7 +7,19 @@ import { bytes, dateTime, number, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { translateMessage } from "../lib/messages.js";
 import { canWrite } from "../lib/session.js";
-import { button, checkbox, errorNotice, facts, field, notice, option, select, textInput } from "../lib/widgets.js";
+import {
+  button,
+  checkbox,
+  errorNotice,
+  facts,
+  field,
+  notice,
+  numeric,
+  option,
+  select,
+  table,
+  textInput,
+} from "../lib/widgets.js";
 import { progressView, runJob } from "./job.js";
 import { unreadableNotice } from "./view.js";
 
@@ -19,7 +31,9 @@ import { unreadableNotice } from "./view.js";
  * @property {number} planned
  * @property {number} withData
  * @property {number} memory
- * @property {string[]} samples
+ * @property {{ pattern: string, count: number, example: string }[]} groups
+ * @property {number} omittedGroups
+ * @property {{ name: string, count: number, example: string }[]} applications
  * @property {number} keptEphemeral
  * @property {number} keptWithChildren
  * @property {number} keptInDoubt
@@ -34,10 +48,38 @@ export const openCleanup = (path, onChange) => new CleanupDialog(path, onChange)
 /** @param {number} count */
 const countZnodes = (count) => (count === 1 ? t("1 znode") : t("{count} znodes", { count: number(count) }));
 
-/** @param {string[]} items @param {string} [style] */
-function list(items, style) {
+/** @param {string[]} items */
+function list(items) {
   const elements = items.map((it) => h("li", {}, it));
-  return h("ul", { class: style }, elements);
+  return h("ul", {}, elements);
+}
+
+/** @param {Plan} plan */
+function groupsView(plan) {
+  const rows = plan.groups.map(({ pattern, count, example }) => [
+    number(count),
+    h("span", { class: "mono" }, visible(pattern), count > 1 && h("span", { class: "hint" }, visible(example))),
+  ]);
+  const omitted = t("Groups that are not shown: {count}.", { count: number(plan.omittedGroups) });
+
+  return h(
+    "section",
+    { class: "groups" },
+    h("h3", {}, t("Groups")),
+    rows.length > 1 &&
+      h("p", { class: "hint" }, t("Check the rare groups first: they are the most likely to be in use.")),
+    table([numeric(t("Znodes")), t("Pattern and example")], rows),
+    plan.omittedGroups > 0 && h("p", { class: "hint" }, omitted),
+  );
+}
+
+/** @param {Plan["applications"][number]} owned */
+function refusalView({ name, count }) {
+  const fact = t("{name} owns {count} of these znodes, and can fail or lose data without them.", {
+    name,
+    count: number(count),
+  });
+  return notice(`${fact} ${t("Only the command line can apply this plan, with --force.")}`, "bad");
 }
 
 /** @param {string} title @param {string} command */
@@ -78,13 +120,14 @@ function planView(plan) {
   const warnings = list(plan.warnings.map(translateMessage));
 
   return [
+    ...plan.applications.map(refusalView),
     isEmpty && notice(t("Nothing to delete."), "accent"),
     !isEmpty && !canWrite() && notice(t("This console is read-only, so it cannot apply the plan."), "accent"),
     h("div", { class: "summary" }, counts),
     plan.keptEphemeral + plan.keptWithChildren + plan.keptInDoubt > 0 && h("p", { class: "hint" }, kept),
     unreadableNotice(plan.unreadable.count, plan.unreadable.samples),
+    !isEmpty && groupsView(plan),
     !isEmpty && h("div", { class: "notice warn" }, h("h3", {}, t("An old, empty znode can still be")), warnings),
-    !isEmpty && h("section", {}, h("h3", {}, t("Samples")), list(plan.samples.map(visible), "mono")),
     commandView(t("The same plan on the command line"), plan.command),
   ];
 }
@@ -115,11 +158,16 @@ class CleanupDialog {
       field(t("Unit"), this.#unit),
       field(t("Name, with * and ? (optional)"), this.#name),
     ];
+    const scope = t("Only direct children are deleted. Ephemeral znodes and znodes with children stay.");
+
     this.#dialog.show({
       content: [
+        notice(
+          t("First find out who writes here; see History. Age and emptiness do not show that a znode is unused."),
+        ),
         h("div", { class: "toolbar" }, fields),
         option(t("Only znodes without data"), this.#isEmpty),
-        h("p", { class: "hint" }, t("This directory, ephemeral znodes and znodes with children always stay.")),
+        h("p", { class: "hint" }, scope),
       ],
       action: t("Show plan"),
       run: () => void this.#makePlan(),
@@ -130,6 +178,7 @@ class CleanupDialog {
     const filter = {
       path: this.#path,
       age: `${this.#age.valueAsNumber}${this.#unit.value}`,
+      onlyChildren: true,
       isEmpty: this.#isEmpty.checked,
       name: this.#name.value || undefined,
     };
@@ -149,7 +198,8 @@ class CleanupDialog {
 
   /** @param {Plan} plan */
   #showPlan(plan) {
-    const next = plan.planned > 0 && canWrite() ? { action: t("Continue"), run: () => this.#confirm(plan) } : {};
+    const canApply = plan.planned > 0 && plan.applications.length === 0 && canWrite();
+    const next = canApply ? { action: t("Continue"), run: () => this.#confirm(plan) } : {};
 
     // With the focus here, a screen reader starts at the plan, and the arrow keys scroll it.
     const content = h("div", { class: "stack", tabindex: -1, autofocus: true }, planView(plan));

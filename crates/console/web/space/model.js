@@ -15,6 +15,7 @@ import { decodeName, join, nameOf, parentOf } from "../lib/paths.js";
  * @property {number} dataBytes
  * @property {number} newestMs
  * @property {number} unreadable
+ * @property {string[]} applications
  * @property {boolean} canClean
  */
 

@@ -43,7 +43,7 @@ class SpacePage {
   /** One button starts and cancels a scan, so that it keeps the focus. @type {HTMLButtonElement} */
   #scanButton = button("", () => (this.#running ? this.#cancel() : this.#scan()));
   /** @type {HTMLButtonElement} */
-  #cleanButton = button(t("Clean up…"), () => this.#cleanUp(), "primary");
+  #cleanButton = button(t("Clean up…"), () => this.#cleanUp());
 
   /** @param {HTMLElement} root @param {AbortSignal} signal */
   constructor(root, signal) {

@@ -60,6 +60,7 @@ function nameCell(scan, part, rank, metric) {
     "div",
     { class: `part-name color-${colorOf(part, rank)}` },
     row ? spaceLink(row.path, metric, label) : label,
+    row && row.applications.length > 0 && badge(row.applications.join(", "), "accent"),
     list && (list.isTooLong ? badge(t("list too long"), "bad") : badge(t("long list"), "warn")),
     row && row.unreadable > 0 && badge(t("incomplete")),
   );
@@ -122,6 +123,8 @@ export function directoryView(scan, row, metric) {
 
   return [
     summary(row),
+    row.applications.length > 0 &&
+      notice(t("This subtree has znodes of {names}.", { names: row.applications.join(", ") }), "accent"),
     ...lists.map((it) => listNotice(it, metric)),
     unreadableNotice(row.unreadable, hidden),
     card(t("Largest subtrees"), [row.children > 0 && metricChooser(row, metric)], content, footer),

@@ -45,7 +45,14 @@ export default {
   "days": "天",
   "Name, with * and ? (optional)": "名称，支持 * 和 ?（可选）",
   "Only znodes without data": "仅限没有数据的节点",
-  "This directory, ephemeral znodes and znodes with children always stay.": "此目录、临时节点和有子节点的节点始终保留。",
+  "Only direct children are deleted. Ephemeral znodes and znodes with children stay.":
+    "只删除直接子节点。临时节点和有子节点的节点会保留。",
+  "First find out who writes here; see History. Age and emptiness do not show that a znode is unused.":
+    "请先在“历史”标签页中查明是谁在写入。节点长期未变更且为空，并不说明它已无人使用。",
+  "This subtree has znodes of {names}.": "此子树包含 {names} 的节点。",
+  "{name} owns {count} of these znodes, and can fail or lose data without them.":
+    "其中 {count} 个节点属于 {name}，删除后它可能出错或丢失数据。",
+  "Only the command line can apply this plan, with --force.": "只能在命令行中加上 --force 执行此计划。",
   "To delete": "将删除",
   "Of those, with data": "其中含有数据",
   "Scanned": "已扫描",
@@ -55,7 +62,10 @@ export default {
   "Nothing to delete.": "没有可删除的节点。",
   "This console is read-only, so it cannot apply the plan.": "此控制台为只读，无法执行该计划。",
   "An old, empty znode can still be": "长期未变更的空节点仍可能是",
-  "Samples": "示例",
+  "Groups": "分组",
+  "Pattern and example": "模式与示例",
+  "Check the rare groups first: they are the most likely to be in use.": "请先检查数量少的分组：它们最可能仍在使用。",
+  "Groups that are not shown: {count}.": "另有 {count} 个分组未显示。",
   "The same plan on the command line": "等效的命令",
   "Copied": "已复制",
   "To bring them back, run this on a member, and then add --yes": "如需恢复，请在任一成员上运行，确认后加上 --yes",

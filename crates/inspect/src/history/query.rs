@@ -36,7 +36,9 @@ pub struct Selection {
 }
 
 impl Selection {
-    pub(crate) fn contains(&self, path: &str) -> bool {
+    /// True if the znode at `path` is selected.
+    #[must_use]
+    pub fn contains(&self, path: &str) -> bool {
         let Some(rest) = path.strip_prefix(&self.path) else { return false };
         let below = if self.path.len() == 1 { Some(rest) } else { rest.strip_prefix('/') };
         rest.is_empty()

@@ -29,8 +29,9 @@ enum Change {
 
 type ByName<T> = HashMap<Box<str>, T, RandomState>;
 
-/// The changes of one subtree.
+/// The changes of a tree.
 pub struct LogChanges {
+    /// All znodes.
     selection: Selection,
     /// The zxid of the snapshot.
     start: Zxid,
@@ -43,10 +44,10 @@ pub struct LogChanges {
 }
 
 impl LogChanges {
-    /// No changes yet of the subtree at `root`, after the snapshot with the zxid `start`.
-    pub fn new(root: &str, start: Zxid) -> LogChanges {
+    /// No changes yet after the snapshot with the zxid `start`.
+    pub fn new(start: Zxid) -> LogChanges {
         LogChanges {
-            selection: Selection { path: root.to_owned(), depth: Depth::Subtree },
+            selection: Selection { path: "/".to_owned(), depth: Depth::Subtree },
             start,
             last: start,
             directories: HashMap::default(),
@@ -68,19 +69,9 @@ impl LogChanges {
 
         let LogChanges { selection, directories, .. } = self;
         Subtree::new(selection, false).for_each_edit(entry, &mut |_, edit| {
-            if selection.contains(edit.path) {
-                record_edit(directories, edit, header.time_ms);
-            }
+            record_edit(directories, edit, header.time_ms);
             Ok(())
         })
-    }
-
-    /// Visits the whole subtree in preorder, if the log has created its root.
-    pub fn visit_new_root(&self, visit: &mut dyn FnMut(&str, ZnodeSize)) {
-        let root = &self.selection.path;
-        if let Some(Change::Created(size) | Change::Replaced(size)) = self.get(root) {
-            self.visit_with_created(root, size, visit);
-        }
     }
 
     /// Visits a znode of the snapshot as the log has left it, and its new descendants, in preorder.
@@ -93,7 +84,7 @@ impl LogChanges {
     ) {
         // A fuzzy snapshot also has some of the znodes that the log creates.
         let is_from_log = self.start < stat.czxid && stat.czxid <= self.last;
-        if is_from_log || !self.selection.contains(path) {
+        if is_from_log {
             return;
         }
 

@@ -4,24 +4,29 @@
 //! is conditional on a zxid, so within that one round trip two changes go unnoticed: a child that
 //! comes and goes, and a znode that is deleted and created again.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
 use command::{CommandError, CommandResult};
 use formats::escape::escape_field;
 use futures_util::future::join_all;
+use inspect::applications::Applications;
 use rookeeper_client::{Client, Delete, DeleteError, ErrorCode, MultiError, Zxid};
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
 use super::age::last_change;
 use super::filter::Filter;
+use super::groups::{Group, group};
 use super::matches::Matches;
+use super::owners::{find_nested, find_owners};
 use super::search::{Found, find, is_reserved};
 use super::walk::{SAMPLES_MAX, Unreadable, WalkProgress};
 use crate::Progress;
 use crate::error::PathContext;
 use crate::subtree::batch_length;
+use crate::undo::Chroot;
 
 /// The deletes per second, unless the user chooses another rate.
 pub const CLEANUP_RATE: NonZeroU32 = NonZeroU32::new(5000).expect("it is not 0");
@@ -56,6 +61,12 @@ pub struct CleanupSummary {
     pub memory_bytes: u64,
     /// Some of their paths, evenly spread.
     pub samples: Vec<String>,
+    /// Their groups, rarest first.
+    pub groups: Vec<Group>,
+    /// The number of groups that are left out, between the rarest and the largest.
+    pub omitted_groups: usize,
+    /// The known applications that own some of them.
+    pub applications: Vec<Owned>,
     /// Matches that stay because they are ephemeral.
     pub kept_ephemeral: u64,
     /// Matches that stay because they have children.
@@ -64,6 +75,17 @@ pub struct CleanupSummary {
     pub kept_in_doubt: u64,
     /// What the search could not see.
     pub unreadable: Unreadable,
+}
+
+/// The znodes of a plan that belong to one application.
+#[derive(Clone, Debug, Serialize)]
+pub struct Owned {
+    /// The application.
+    pub name: &'static str,
+    /// The number of its znodes.
+    pub count: u64,
+    /// The path of the first.
+    pub example: String,
 }
 
 /// What applying a plan has done so far.
@@ -98,6 +120,8 @@ struct Target {
 pub struct Cleanup {
     /// Its counts and samples.
     pub summary: CleanupSummary,
+    /// True if the znodes of known applications may be deleted too.
+    pub is_forced: bool,
     matches: Matches,
     /// The matches to delete, oldest first. Later znodes prove the age of earlier ones, so in this
     /// order an interrupted cleanup leaves the proof for the next one.
@@ -118,15 +142,17 @@ impl Cleanup {
         Ok(())
     }
 
-    /// Searches the subtree at `root`, and changes nothing.
+    /// Searches the subtree at `root`, and changes nothing. `top` is a session without a chroot,
+    /// because the chroot of `client` may lie inside an application.
     pub async fn plan(
         client: &Client,
+        top: &Client,
         root: &str,
         filter: &Filter,
         progress: WalkProgress<'_>,
     ) -> CommandResult<Cleanup> {
         Cleanup::check(&client.chroot(), root, filter)?;
-        let Found { matches, cutoff_ms, scanned, in_doubt, unreadable } =
+        let Found { matches, mut applications, cutoff_ms, scanned, in_doubt, unreadable } =
             find(client, root, filter, progress).await?;
         let mut summary = CleanupSummary {
             path: root.to_owned(),
@@ -155,14 +181,55 @@ impl Cleanup {
         let samples = order.iter().step_by(order.len().div_ceil(SAMPLES_MAX).max(1));
         summary.samples = samples.map(|it| matches.path(*it)).collect();
         summary.planned = order.len();
+        (summary.groups, summary.omitted_groups) = group(&matches, &order);
+
+        let chroot = Chroot::of(&client.chroot());
+        find_owners(top, &chroot.to_server(root), &mut applications).await?;
+        if let Some(too_deep) = filter.depth.below {
+            // The walk has not read the children of its last level, where a marker may be.
+            let mut levels = (2..).zip(matches.levels_above(&order));
+            let last = levels.find(|(next, _)| *next == too_deep).unwrap_or_default().1;
+            let paths = last.iter().map(|it| chroot.to_server(&matches.path(*it)));
+            find_nested(top, paths, &mut applications).await?;
+        }
+        if !applications.is_empty() {
+            let paths = order.iter().map(|it| matches.path(*it));
+            summary.applications = count_owned(paths, &chroot, &applications);
+        }
+
         order.sort_unstable_by_key(|it| (matches.last_change(*it), *it));
-        Ok(Cleanup { summary, matches, order })
+        Ok(Cleanup { summary, is_forced: false, matches, order })
     }
 
-    /// Returns the zxid for `undo --to`. Call it just before [`apply`](Self::apply).
-    pub async fn undo_point(&self, client: &Client) -> CommandResult<Zxid> {
+    /// Refuses a plan that has znodes of a known application, unless it is forced.
+    pub fn check_owners(&self) -> CommandResult {
+        if self.is_forced || self.summary.applications.is_empty() {
+            return Ok(());
+        }
+
+        let lines = self.summary.applications.iter().map(|Owned { name, count, example }| {
+            format!("{name} owns {count} of these znodes, such as {}", escape_field(example))
+        });
+        Err(CommandError::new(Vec::from_iter(lines).join("\n")).with_line(
+            "nothing was deleted, because an application can fail or lose data without its znodes",
+        ))
+    }
+
+    /// Returns the start of the command that undoes the cleanup, which lacks only the source of the
+    /// history. Call it before [`apply`](Self::apply), with a session that deletes nothing else.
+    pub async fn undo_words(&self, client: &Client) -> CommandResult<Vec<String>> {
+        self.check_owners()?;
         client.sync(&self.summary.path).await.for_path(&self.summary.path)?;
-        Ok(client.last_zxid())
+        let session = client.status().session;
+        let session = session.ok_or_else(|| CommandError::unavailable("the session has ended"))?;
+
+        // A local operator has no chroot.
+        let path = Chroot::of(&client.chroot()).to_server(&self.summary.path);
+        let to = client.last_zxid().to_string();
+        let session = session.to_string();
+        let words =
+            ["rookeeper", "undo", &path, "--to", &to, "--missing-only", "--deleted-by", &session];
+        Ok(words.map(str::to_owned).into())
     }
 
     /// Deletes up to `rate` znodes per second, and calls `report` after each batch. Dropping the
@@ -173,6 +240,8 @@ impl Cleanup {
         rate: NonZeroU32,
         report: &mut (dyn FnMut(&CleanupOutcome) + Send),
     ) -> CommandResult {
+        self.check_owners()?;
+
         let batch_max = (rate.get() as usize / BATCHES_PER_SECOND).clamp(1, BATCH_MAX);
         let mut outcome = CleanupOutcome::default();
         let mut progress = Progress::new("deleting", self.order.len());
@@ -279,4 +348,19 @@ impl Cleanup {
         }
         Ok(unchanged)
     }
+}
+
+fn count_owned(
+    paths: impl Iterator<Item = String>,
+    chroot: &Chroot,
+    applications: &Applications,
+) -> Vec<Owned> {
+    let mut owned = BTreeMap::new();
+    for path in paths {
+        for name in applications.owners(&chroot.to_server(&path)) {
+            let first = || Owned { name, count: 0, example: path.clone() };
+            owned.entry(name).or_insert_with(first).count += 1;
+        }
+    }
+    owned.into_values().collect()
 }

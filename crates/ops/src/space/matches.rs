@@ -7,7 +7,7 @@ use rookeeper_client::Zxid;
 #[derive(Clone, Copy, Default)]
 pub(super) struct Node {
     /// The index of its parent. The root has its own.
-    parent: u32,
+    pub(super) parent: u32,
     /// Its name ends here in [`Matches::names`], and starts where the previous one ends.
     name_end: u32,
     /// `None` if it is no match.
@@ -85,11 +85,35 @@ impl Matches {
         self.node(index).facts.expect("the index is that of a match").last_change
     }
 
-    fn node(&self, index: u32) -> &Node {
+    pub(super) fn node(&self, index: u32) -> &Node {
         &self.nodes[index as usize]
     }
 
-    fn name(&self, index: u32) -> &str {
+    /// The nodes that are in `leaves` or above one, level by level. The root is left out.
+    pub(super) fn levels_above(&self, leaves: &[u32]) -> Vec<Vec<u32>> {
+        let mut is_needed = vec![false; self.nodes.len()];
+        for mut index in leaves.iter().copied() {
+            while !std::mem::replace(&mut is_needed[index as usize], true) {
+                index = self.node(index).parent;
+            }
+        }
+
+        // A parent has a lower index than its children.
+        let mut depths = vec![0_u32; self.nodes.len()];
+        let mut levels: Vec<Vec<u32>> = Vec::new();
+        for (index, node) in (0_u32..).zip(&self.nodes).skip(1) {
+            let level = depths[node.parent as usize];
+            depths[index as usize] = level + 1;
+            if is_needed[index as usize] {
+                levels.resize(levels.len().max(level as usize + 1), Vec::new());
+                levels[level as usize].push(index);
+            }
+        }
+        levels
+    }
+
+    /// The name of a node, after a slash.
+    pub(super) fn name(&self, index: u32) -> &str {
         let start = index.checked_sub(1).map_or(0, |it| self.node(it).name_end);
         &self.names[start as usize..self.node(index).name_end as usize]
     }

@@ -3,6 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use command::CommandResult;
+use inspect::applications::{Applications, Recognizer};
 use inspect::usage::ZnodeSize;
 use rookeeper_client::{Client, ErrorCode, Stat};
 
@@ -10,6 +11,7 @@ use super::age::{Age, Cutoff, last_change};
 use super::filter::{Filter, Range};
 use super::matches::{Facts, Matches};
 use super::walk::{StatWalk, Unreadable, WalkProgress};
+use crate::undo::Chroot;
 
 /// To settle ages that are in doubt, a search reads as many znodes outside its subtree as inside,
 /// and at least this many.
@@ -18,6 +20,8 @@ const OUTSIDE_ZNODES_MIN: u64 = 10_000;
 /// The result of a search.
 pub struct Found {
     pub(super) matches: Matches,
+    /// Those that the walk has seen.
+    pub(super) applications: Applications,
     /// With a minimum age, the time since which no match has changed.
     pub cutoff_ms: Option<i64>,
     /// The number of znodes in the subtree.
@@ -140,8 +144,12 @@ pub async fn find(
 
     let mut age = AgeTest::new(client, filter.age_ms);
     let mut matches = Matches::new(root, filter.name_bytes_max.unwrap_or(usize::MAX))?;
+    let chroot = Chroot::of(&client.chroot());
+    let mut recognizer = Recognizer::default();
+
     let mut walk = StatWalk::open(client, root, descends, progress).await?;
     while let Some((path, stat)) = walk.next().await? {
+        recognizer.observe(&chroot.to_server(&path));
         if let Some(stat) = &stat {
             age.observe(&path, stat);
         }
@@ -174,5 +182,6 @@ pub async fn find(
     }
 
     let cutoff_ms = age.older.map(|it| it.time_ms);
-    Ok(Found { matches, cutoff_ms, scanned, in_doubt, unreadable })
+    let applications = recognizer.finish();
+    Ok(Found { matches, applications, cutoff_ms, scanned, in_doubt, unreadable })
 }

@@ -4,13 +4,16 @@ use std::sync::Arc;
 
 use command::{CommandError, CommandResult};
 use formats::escape::escape_field;
+use inspect::applications::{Applications, Recognizer};
 use inspect::usage::{Totals, Usage, ZnodeSize};
 use rookeeper_client::{Client, ErrorCode, ReadError, Stat};
 use serde::Serialize;
 
+use super::owners::find_owners;
 use crate::Progress;
 use crate::error::PathContext;
 use crate::subtree::{SubtreeStream, check_exists};
+use crate::undo::Chroot;
 
 /// A stream lists dozens of directories ahead. A wider one than this is listed only in its turn,
 /// or both the client and the server would hold that many long lists at once.
@@ -177,6 +180,31 @@ async fn read_entry(
     Ok((Entry::Znode(children.stat, children.names.len()), children.names))
 }
 
+/// The result of [`measure`].
+pub struct Measured {
+    /// The sums of the whole subtree.
+    pub total: Usage,
+    /// What the walk could not see.
+    pub unreadable: Unreadable,
+    /// The applications whose roots lie in the subtree.
+    pub applications: Applications,
+    /// What the paths of the sums are relative to.
+    pub chroot: Chroot,
+}
+
+impl Measured {
+    /// Adds the applications that the subtree lies in. `top` is a session without a chroot.
+    pub async fn find_owners(&mut self, top: &Client) -> CommandResult {
+        find_owners(top, &self.chroot.to_server(&self.total.path), &mut self.applications).await
+    }
+
+    /// The applications that own any znode of a measured subtree.
+    #[must_use]
+    pub fn applications_in(&self, usage: &Usage) -> Vec<&'static str> {
+        Vec::from_iter(self.applications.in_subtree(&self.chroot.to_server(&usage.path)))
+    }
+}
+
 /// Adds up the subtree at `root`, and passes each subtree below it to `each`. Dropping the future
 /// cancels the walk.
 pub async fn measure(
@@ -184,13 +212,17 @@ pub async fn measure(
     root: &str,
     progress: WalkProgress<'_>,
     each: impl FnMut(Usage),
-) -> CommandResult<(Usage, Unreadable)> {
-    let mut walk = StatWalk::open(client, root, |_, _| true, progress).await?;
+) -> CommandResult<Measured> {
+    let chroot = Chroot::of(&client.chroot());
+    let mut recognizer = Recognizer::default();
     let mut totals = Totals::new(each);
+
+    let mut walk = StatWalk::open(client, root, |_, _| true, progress).await?;
     while let Some((path, stat)) = walk.next().await? {
+        recognizer.observe(&chroot.to_server(&path));
         totals.add(&path, stat.as_ref().map(ZnodeSize::from_stat));
     }
 
     let total = totals.finish().ok_or(ReadError::NoNode).for_path(root)?;
-    Ok((total, walk.unreadable))
+    Ok(Measured { total, unreadable: walk.unreadable, applications: recognizer.finish(), chroot })
 }

@@ -2,6 +2,7 @@
 
 mod compare;
 pub(crate) mod counters;
+mod delete;
 pub mod export;
 mod export_parser;
 mod moving;
@@ -17,15 +18,17 @@ mod znodes;
 
 pub use compare::{differences, stream_differences};
 pub use counters::{Counters, lacks_counters};
+pub use delete::{delete_all, delete_subtree};
 pub use moving::{
-    check_movable, check_removable, check_target_outside, delete_copied, source_versions,
+    check_movable, check_removable, check_source_deletable, check_target_outside, delete_copied,
+    source_versions,
 };
 pub use pattern::matches_pattern;
 pub use plan::WriteOptions;
 pub use read::{Skipped, SubtreeReader, read_parent, read_subtree, ttl_notice};
 pub use recorded::copy_recorded;
 pub use stream::{SubtreeStream, stream_data};
-pub use walk::{DELETE_BATCH, Subtree, delete_all, error_of, for_each};
+pub use walk::{DELETE_BATCH, Subtree, error_of, for_each};
 pub use write::{WriteSummary, write_subtree};
 pub use znode::NodeCopy;
 pub use znodes::Znodes;

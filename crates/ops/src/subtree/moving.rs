@@ -3,6 +3,7 @@
 use command::{CommandError, CommandResult};
 use rookeeper_client::{Client, Delete};
 
+use super::delete::check_deletable;
 use super::walk::{DELETE_BATCH, batch_length};
 use super::znode::join;
 use super::znodes::Znodes;
@@ -41,6 +42,15 @@ pub fn check_movable(source: &str, target: &str, overwrite: bool) -> CommandResu
         )));
     }
     Ok(())
+}
+
+/// Fails if the client may not delete the znodes that were read from `source`.
+pub async fn check_source_deletable(
+    client: &Client,
+    source: &str,
+    nodes: &Znodes,
+) -> CommandResult {
+    check_deletable(client, nodes.paths().map(|below| join(source, below))).await
 }
 
 /// Returns the paths and versions of the znodes that were read from `source`, parents first.

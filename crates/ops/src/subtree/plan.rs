@@ -1,17 +1,18 @@
 //! Compares a subtree with its target, and lists the writes. Whatever can be refused in advance is
 //! refused here, before the first write.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use command::{CommandError, CommandResult};
-use rookeeper_client::{Client, ErrorCode, ReadError};
+use rookeeper_client::{Client, ErrorCode, Perms, ReadError};
 
 use super::counters::{Children, Counters, Raise, children_by_parent, choose_jumps};
 use super::walk::{TASK_ITEMS, error_of, for_each};
 use super::znode::{NodeCopy, SharedAcl, counter_of, join};
 use super::znodes::Znodes;
 use crate::error::PathContext;
+use crate::permissions::{self, Need};
 use crate::{Progress, acl};
 
 /// How a subtree is written.
@@ -36,6 +37,8 @@ pub(super) struct Existing {
     pub(super) acl_differs: bool,
     /// The znode may be ephemeral, or complete after an interrupted copy. It is not written.
     pub(super) is_unreadable: bool,
+    /// Its ACL permits everything to every client.
+    is_open: bool,
     counter: u32,
 }
 
@@ -47,6 +50,24 @@ pub(super) struct Step {
     pub(super) new_children: u32,
     /// How the counter must advance before the new children are created.
     pub(super) raise: Option<Raise>,
+}
+
+impl Step {
+    /// The permissions on the znode that the copy needs after it has set the znode's ACL.
+    pub(super) fn needed_perms(&self) -> i32 {
+        needed_perms(self.existing.as_ref(), self.new_children, self.raise.as_ref())
+    }
+}
+
+fn needed_perms(existing: Option<&Existing>, new_children: u32, raise: Option<&Raise>) -> i32 {
+    let mut perms = raise.map_or(0, Raise::perms);
+    if existing.is_some_and(|it| it.data_differs) {
+        perms |= Perms::WRITE;
+    }
+    if new_children > 0 {
+        perms |= Perms::CREATE;
+    }
+    perms
 }
 
 /// What a znode needs besides its data and its ACL.
@@ -89,7 +110,44 @@ impl<'a> Plan<'a> {
 
         let raises = plan.parents.values_mut().filter_map(|parent| parent.raise.as_mut());
         choose_jumps(client, raises.collect()).await?;
+        plan.check_permissions(client).await?;
         Ok(plan)
+    }
+
+    /// Fails if the ACL of an existing znode would stop the copy partway.
+    async fn check_permissions(&self, client: &Client) -> CommandResult {
+        let mut needs = self.unlisted_needs();
+        // An ACL that the source specifies can give way to an interim one, with ADMIN permission.
+        let mut avoidable = Vec::new();
+        for (index, existing) in self.existing.iter().enumerate() {
+            let Some(existing) = existing.as_ref().filter(|it| !it.is_open) else { continue };
+            let parent = self.parents.get(&index);
+            let new_children = parent.map_or(0, |it| it.new_children);
+            let perms =
+                needed_perms(Some(existing), new_children, parent.and_then(|it| it.raise.as_ref()));
+
+            let path = join(self.target, self.znodes.path(index));
+            if existing.acl_differs {
+                needs.push(Need { path, perms: Perms::ADMIN });
+            } else if perms != 0 {
+                let has_acl = self.znodes.node(index).acl.is_some() && !existing.is_unreadable;
+                if has_acl { &mut avoidable } else { &mut needs }.push(Need { path, perms });
+            }
+        }
+
+        let denied = permissions::find_denied(client, avoidable).await?;
+        needs.extend(denied.into_iter().map(|it| Need { perms: Perms::ADMIN, ..it }));
+        permissions::check(client, needs).await
+    }
+
+    /// The permissions on the parents that get a child, and that an edited file leaves out.
+    fn unlisted_needs(&self) -> Vec<Need> {
+        let new = (0..self.existing.len()).filter(|index| self.existing(*index).is_none());
+        let parents = new.filter_map(|index| Some(self.znodes.path(index).rsplit_once('/')?.0));
+        let unlisted: BTreeSet<&str> = parents.filter(|it| self.znodes.get(it).is_none()).collect();
+
+        let need = |below| Need { path: join(self.target, below), perms: Perms::CREATE };
+        unlisted.into_iter().map(need).collect()
     }
 
     /// Returns the indexes of the znodes level by level, parents first.
@@ -263,7 +321,7 @@ async fn inspect_target(
 }
 
 /// Compares `node` with the znode at `path`, if that exists. Fails if it must not be overwritten.
-async fn inspect(
+pub(super) async fn inspect(
     client: &Client,
     path: &str,
     node: &NodeCopy,
@@ -299,12 +357,14 @@ async fn inspect(
             .for_path(path)?,
     };
     let acl_differs = node.acl.as_ref().is_some_and(|wanted| **wanted != acl);
+    let is_open = permissions::is_open(&acl, Perms::ALL);
 
     Ok(Some(Existing {
         old_acl: (data_differs && acl_differs).then(|| acl.into()),
         data_differs,
         acl_differs,
         is_unreadable: false,
+        is_open,
         counter: counter_of(&stat),
     }))
 }

@@ -5,7 +5,7 @@ use std::future::Future;
 
 use command::{CommandError, CommandResult};
 use futures_util::stream::{FuturesOrdered, StreamExt};
-use rookeeper_client::{Client, Delete, ErrorCode, MultiError, ReadError};
+use rookeeper_client::{Client, ErrorCode, ReadError};
 use tokio::task::JoinSet;
 
 use crate::Progress;
@@ -37,25 +37,6 @@ pub(crate) fn batch_length<'p>(paths: impl Iterator<Item = &'p str>) -> usize {
         bytes <= MULTI_BYTES_MAX
     });
     fitting.count().max(1)
-}
-
-/// Deletes `paths`, which lists parents before their children, in multis of up to `batch` deletes.
-pub async fn delete_all(client: &Client, mut paths: &[String], batch: usize) -> CommandResult {
-    let mut progress = Progress::new("deleting", paths.len());
-    while !paths.is_empty() {
-        let length = batch_length(paths.iter().rev().take(batch).map(String::as_str));
-        let (rest, last) = paths.split_at(paths.len() - length);
-
-        let deletes =
-            last.iter().rev().fold(client.multi(), |multi, path| multi.delete(Delete::new(path)));
-        let deleted = deletes.await;
-        let part = if let Err(MultiError::Part { part, .. }) = deleted { part } else { 0 };
-        deleted.for_path(last.iter().nth_back(part).map_or("", String::as_str))?;
-
-        progress.advance(last.len(), 0);
-        paths = rest;
-    }
-    Ok(())
 }
 
 /// Runs `request` on each item, up to `IN_FLIGHT_MAX` at a time. Returns the results in input

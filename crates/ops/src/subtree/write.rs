@@ -8,7 +8,7 @@
 //! - An interim ACL stays until the znode is complete, and an equal znode is not written. So a
 //!   repetition with `overwrite` can complete a copy that stopped at any point.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use command::{CommandError, CommandResult};
@@ -16,8 +16,8 @@ use inspect::acl;
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms, Set, SetError};
 use tokio::sync::OnceCell;
 
-use super::counters::{self, Raise};
-use super::plan::{Plan, Step, WriteOptions};
+use super::counters;
+use super::plan::{Plan, Step, WriteOptions, inspect};
 use super::read::read_znode;
 use super::walk::{TASK_ITEMS, error_of, for_each};
 use super::znode::{NodeCopy, SharedAcl};
@@ -25,6 +25,9 @@ use super::znodes::Znodes;
 use crate::Progress;
 use crate::error::{PathContext, is_connection_error};
 use crate::interim_acl::{self, OwnIdentity};
+
+/// How often a znode is written that other clients keep creating and deleting.
+const ATTEMPTS: usize = 5;
 
 /// The result of [`write_subtree`].
 pub struct WriteSummary {
@@ -51,6 +54,7 @@ pub async fn write_subtree(
     let mut writer = Writer {
         client,
         trace: options.trace,
+        overwrite: options.overwrite,
         progress: Progress::new("writing", count),
         own: OnceCell::new(),
         permitted: HashMap::new(),
@@ -78,9 +82,18 @@ pub async fn write_subtree(
     Ok(WriteSummary { count: count - usize::from(root_differs), root_differs })
 }
 
+/// A step that has failed.
+struct Failed {
+    step: Step,
+    error: CommandError,
+    /// True if the znode certainly has not got the step's ACL.
+    is_rejected: bool,
+}
+
 struct Writer<'a> {
     client: &'a Client,
     trace: &'a dyn Fn(&str),
+    overwrite: bool,
     progress: Progress,
     own: OnceCell<OwnIdentity>,
     /// Whether an ACL grants this client a set of permissions.
@@ -92,25 +105,38 @@ struct Writer<'a> {
 impl Writer<'_> {
     async fn write_level(&mut self, level: impl Iterator<Item = Step>) -> CommandResult {
         // The children of these znodes are in this level.
-        let mut complete: Vec<String> = self.interim.keys().cloned().collect();
+        let mut complete: BTreeSet<String> = self.interim.keys().cloned().collect();
         let mut raises = Vec::new();
 
-        let mut batch = Vec::new();
-        for mut step in level {
-            if self.choose_interim_acl(&mut step).await? && step.new_children == 0 {
-                complete.push(step.path.clone());
-            }
-            raises.extend(step.raise.take());
+        let mut level = level.peekable();
+        while level.peek().is_some() {
+            let mut batch: Vec<Step> = level.by_ref().take(TASK_ITEMS).collect();
+            raises.extend(batch.iter().filter_map(|it| it.raise.clone()));
 
-            batch.push(step);
-            if batch.len() == TASK_ITEMS {
-                self.write_znodes(std::mem::take(&mut batch)).await?;
+            for attempt in 1..=ATTEMPTS {
+                self.choose_interim_acls(&mut batch, &mut complete).await?;
+                batch = self.write_znodes(batch, self.overwrite && attempt < ATTEMPTS).await?;
             }
         }
-        self.write_znodes(batch).await?;
 
+        // A repeated step may have chosen its ACL differently.
+        complete.retain(|path| self.interim.contains_key(path));
         counters::raise(self.client, raises).await?;
-        self.set_final_acls(complete).await
+        self.set_final_acls(Vec::from_iter(complete)).await
+    }
+
+    /// Adds to `complete` the znodes that need their interim ACL only during this level.
+    async fn choose_interim_acls(
+        &mut self,
+        steps: &mut [Step],
+        complete: &mut BTreeSet<String>,
+    ) -> CommandResult {
+        for step in steps {
+            if self.choose_interim_acl(step).await? && step.new_children == 0 {
+                complete.insert(step.path.clone());
+            }
+        }
+        Ok(())
     }
 
     /// Replaces the ACL of a step by an interim one, if it needs that. Returns true if it does.
@@ -123,7 +149,7 @@ impl Writer<'_> {
         }
 
         let own = self.own.get_or_try_init(|| OwnIdentity::ask(self.client)).await?;
-        let perms = needed_perms(step);
+        let perms = step.needed_perms();
         let Some(acl) = &mut step.node.acl else { return Ok(false) };
         let interim = Arc::new(own.extend(common.as_deref().unwrap_or(acl), perms)?);
         if interim == *acl {
@@ -138,23 +164,60 @@ impl Writer<'_> {
         Ok(true)
     }
 
-    async fn write_znodes(&mut self, steps: Vec<Step>) -> CommandResult {
+    /// With `may_repeat`, returns new steps for the znodes that another client has created or
+    /// deleted since they were inspected.
+    async fn write_znodes(
+        &mut self,
+        steps: Vec<Step>,
+        may_repeat: bool,
+    ) -> CommandResult<Vec<Step>> {
         let write = |step: Step| {
             let client = self.client.clone();
             async move {
-                match write_with_acl(&client, &step).await {
-                    Ok(()) => (write_data(&client, &step).await, None),
-                    Err(error) if is_connection_error(error.code) => (Err(error), None),
-                    Err(error) => (Err(error), Some(step.path)),
-                }
+                let written = write_with_acl(&client, &step).await;
+                let is_rejected = written.as_ref().is_err_and(|it| !is_connection_error(it.code));
+                let result =
+                    if written.is_ok() { write_data(&client, &step).await } else { written };
+                result.err().map(|error| Box::new(Failed { step, error, is_rejected }))
             }
         };
-        let outcomes = for_each(&mut self.progress, steps, |(it, _)| error_of(it), write).await;
+        let outcomes = for_each(
+            &mut self.progress,
+            steps,
+            |it: &Option<Box<Failed>>| Some(&it.as_ref()?.error),
+            write,
+        )
+        .await;
 
-        for rejected in outcomes.iter().filter_map(|(_, rejected)| rejected.as_ref()) {
-            self.interim.remove(rejected);
+        let mut outdated = Vec::new();
+        let mut first_error = None;
+        for failed in outcomes.into_iter().flatten() {
+            let Failed { mut step, error, is_rejected } = *failed;
+            let is_outdated = matches!(error.code, Some(ErrorCode::NodeExists | ErrorCode::NoNode));
+            if is_rejected || is_outdated {
+                step.node.acl = self.interim.remove(&step.path).or(step.node.acl);
+            }
+
+            if is_outdated && may_repeat {
+                outdated.push((step, error));
+            } else {
+                first_error.get_or_insert(error);
+            }
         }
-        outcomes.into_iter().try_for_each(|(outcome, _)| outcome)
+        first_error.map_or(Ok(()), Err)?;
+
+        let mut repeated = Vec::new();
+        for (mut step, error) in outdated {
+            match inspect(self.client, &step.path, &step.node, true).await {
+                Ok(existing) if existing.as_ref().is_none_or(|it| !it.is_unreadable) => {
+                    step.existing = existing;
+                }
+                // The other client's znode is ephemeral or unreadable, and so stays.
+                _ => return Err(error),
+            }
+            repeated.push(step);
+        }
+        Ok(repeated)
     }
 
     async fn set_final_acls(&mut self, paths: Vec<String>) -> CommandResult {
@@ -175,7 +238,7 @@ impl Writer<'_> {
 
     /// True if the znode's final ACL may forbid the writes that follow it.
     async fn needs_interim_acl(&mut self, step: &Step) -> CommandResult<bool> {
-        let perms = needed_perms(step);
+        let perms = step.needed_perms();
         let Some(acl) = step.node.acl.as_ref().filter(|_| perms != 0) else { return Ok(false) };
         if !step.node.has_restricted_acl() || is_unreadable(step) {
             return Ok(false);
@@ -207,19 +270,6 @@ impl Writer<'_> {
 
 fn is_unreadable(step: &Step) -> bool {
     step.existing.as_ref().is_some_and(|existing| existing.is_unreadable)
-}
-
-/// Returns the permissions on a znode that the copy needs after it has set the znode's ACL.
-fn needed_perms(step: &Step) -> i32 {
-    let needs = [
-        (step.existing.as_ref().is_some_and(|existing| existing.data_differs), Perms::WRITE),
-        (step.new_children > 0, Perms::CREATE),
-    ];
-    let for_counter = step.raise.as_ref().map_or(0, Raise::perms);
-    needs
-        .iter()
-        .filter(|(is_needed, _)| *is_needed)
-        .fold(for_counter, |all, (_, perms)| all | perms)
 }
 
 /// Asks the server whether a znode, or a new one with `new_acl`, grants `perms`. The multi ends in

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use command::{CommandError, CommandResult};
 use rookeeper_client::{Acl, Perms, Stat};
 
+use crate::permissions::is_masked;
+
 /// An ACL that many znodes may have. The `Vec` keeps the pointer in each of them thin.
 pub(super) type SharedAcl = Arc<Vec<Acl<'static>>>;
 
@@ -36,8 +38,6 @@ impl NodeCopy {
     /// # Errors
     /// Returns an error if the server masked a digest hash, as it does without ADMIN permission.
     pub(crate) fn check_acl_not_masked(&self, path: &str) -> CommandResult {
-        let is_masked =
-            |entry: &Acl<'_>| entry.id.scheme() == "digest" && entry.id.name().ends_with(":x");
         if self.acl_entries().iter().any(is_masked) {
             let why = "cannot copy the ACL; reading its digest hashes requires ADMIN permission";
             return Err(CommandError::new(format!("{path}: {why}")));

@@ -1,21 +1,46 @@
-//! Gives an interim ACL to each znode whose old ACL would expose what it has now, or forbid the
-//! rest of the undo. An ACL that the undo does not restore is never widened.
+//! Makes sure that no ACL stops an undo partway.
+//!
+//! A znode gets an interim ACL if its old one would expose what it has now, or forbid the rest of
+//! the undo. An ACL that the undo does not restore is never widened, so it must permit the writes.
 
 use std::collections::{HashMap, HashSet};
 
 use command::CommandResult;
 use inspect::acl;
-use rookeeper_client::{Acl, Client, Perms};
+use rookeeper_client::{Client, Perms};
 use tokio::sync::OnceCell;
 
 use super::present::Present;
 use super::write::{AclWrite, Kind, Write};
 use super::{Plan, ancestors, parent_of};
 use crate::interim_acl::{self, OwnIdentity};
+use crate::permissions::{self, Need, is_open};
 use crate::subtree::counters::interim_child;
 use crate::subtree::try_writes;
 
 impl Plan {
+    /// Fails if a present ACL refuses one of the writes.
+    pub(super) async fn check_permissions(&self, client: &Client, now: &Present) -> CommandResult {
+        let outside = self.writes.iter().map(Write::restored_path).min().and_then(parent_of);
+        let is_restricted = |path: &str, perms| match now.znodes.get(path) {
+            Some(znode) => !is_open(&znode.acl, perms),
+            // Any other znode is one that the undo creates.
+            None => Some(path) == outside,
+        };
+
+        let mut needs = HashMap::new();
+        for (path, perms) in self.writes.iter().map(Write::needs) {
+            if is_restricted(path, perms) {
+                *needs.entry(path).or_insert(0) |= perms;
+            }
+        }
+        // These ACLs are replaced first, by ones that permit the rest.
+        needs.extend(self.first_acls.iter().map(|it| (&*it.path, Perms::ADMIN)));
+
+        let needs = needs.into_iter().map(|(path, perms)| Need { path: path.to_owned(), perms });
+        permissions::check(client, needs.collect()).await
+    }
+
     /// The permissions that the writes take on the znodes that may get an interim ACL.
     fn needed_perms(&self) -> HashMap<String, i32> {
         let changed: HashSet<&str> = self.first_acls.iter().map(|it| &*it.path).collect();
@@ -53,12 +78,11 @@ impl Plan {
         let mut verdicts = HashMap::new();
         for (path, acl, version) in set.chain(created) {
             let perms = needs.get(&**path).copied().unwrap_or(0);
-            let is_open = |it: &Acl<'_>| *it == Acl::world(it.perms) && it.perms & perms == perms;
             // The names of children that are to be deleted are hidden like data.
             let replaced =
                 now.znodes.get(path).filter(|_| perms & (Perms::WRITE | Perms::DELETE) != 0);
             let common = replaced.and_then(|it| interim_acl::common(&it.acl, acl));
-            if common.is_none() && (perms == 0 || acl.iter().any(is_open)) {
+            if common.is_none() && (perms == 0 || is_open(acl, perms)) {
                 continue;
             }
 

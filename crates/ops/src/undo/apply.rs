@@ -6,17 +6,19 @@ use command::{CommandError, CommandResult};
 use futures_util::future::join_all;
 use rookeeper_client::{Acl, Client, ErrorCode, MultiError, Perms};
 
+use super::missing::Preempted;
 use super::write::{AclWrite, Kind, Write};
 use super::{Action, Plan};
 use crate::subtree::{error_of, for_each};
 use crate::{PathContext, Progress, is_connection_error};
 
-/// The maximum number of setACLs in flight.
-const IN_FLIGHT_MAX: usize = 64;
+/// The maximum number of single writes in flight.
+pub(super) const IN_FLIGHT_MAX: usize = 64;
 
 impl Plan {
-    /// Applies the plan. It stops at the first write that fails, and names the znode.
-    pub async fn apply(&self, client: &Client) -> CommandResult {
+    /// Applies the plan. It stops at the first write that fails, and names the znode. Returns the
+    /// number of missing znodes that other clients have created first.
+    pub async fn apply(&self, client: &Client) -> CommandResult<usize> {
         let total = self.requests();
         let mut done = 0;
         let mut progress = Progress::new("writing", total);
@@ -25,8 +27,11 @@ impl Plan {
             progress.advance(1, 0);
         };
 
-        let Err(error) = self.send_all(client, &mut count).await else { return Ok(()) };
-        if done == 0 && !is_connection_error(error.code) {
+        let mut preempted = Preempted::default();
+        let Err(error) = self.send_all(client, &mut preempted, &mut count).await else {
+            return Ok(preempted.paths.len());
+        };
+        if done == 0 && !preempted.has_split_a_batch && !is_connection_error(error.code) {
             return Err(error.advise("nothing was written"));
         }
 
@@ -44,10 +49,8 @@ impl Plan {
     pub fn check_complete(&self) -> CommandResult {
         let mut skipped = self.rows.iter().filter(|row| row.action == Action::Skip);
         let Some(first) = skipped.next() else {
-            return self.gaps.first().map_or(Ok(()), |gap| {
-                Err(CommandError::new(format!(
-                    "the undo is incomplete: sequence numbers may recur, because {gap}"
-                )))
+            return self.doubt.as_ref().map_or(Ok(()), |doubt| {
+                Err(CommandError::new(format!("the undo is incomplete: {doubt}")))
             });
         };
 
@@ -59,23 +62,45 @@ impl Plan {
         )))
     }
 
-    async fn send_all(&self, client: &Client, count: &mut impl FnMut()) -> CommandResult {
-        set_acls(client, &self.first_acls, count).await?;
+    async fn send_all(
+        &self,
+        client: &Client,
+        preempted: &mut Preempted,
+        count: &mut impl FnMut(),
+    ) -> CommandResult {
+        self.set_acls(client, &self.first_acls, preempted, count).await?;
         for batch in self.capacity.batches(&self.writes) {
-            check_not_replaced(client, &batch).await?;
-            send(client, &batch).await.map(|()| count())?;
+            if self.only_creates {
+                self.create_missing(client, batch, preempted).await?;
+            } else {
+                check_not_replaced(client, &batch).await?;
+                send(client, &batch).await?;
+            }
+            count();
         }
-        set_acls(client, &self.final_acls, count).await
+        self.set_acls(client, &self.final_acls, preempted, count).await
     }
-}
 
-async fn set_acls(client: &Client, all: &[AclWrite], count: &mut impl FnMut()) -> CommandResult {
-    for writes in all.chunks(IN_FLIGHT_MAX) {
-        let results = join_all(writes.iter().map(|write| set_acl(client, write))).await;
-        results.iter().flatten().for_each(|()| count());
-        results.into_iter().collect::<CommandResult>()?;
+    async fn set_acls(
+        &self,
+        client: &Client,
+        all: &[AclWrite],
+        preempted: &Preempted,
+        count: &mut impl FnMut(),
+    ) -> CommandResult {
+        let set = async |write: &AclWrite| match set_acl(client, write).await {
+            Err(error) if self.only_creates && error.code == Some(ErrorCode::NoNode) => Ok(()),
+            set => set,
+        };
+
+        for writes in all.chunks(IN_FLIGHT_MAX) {
+            let own = writes.iter().filter(|it| !preempted.paths.contains(&it.path));
+            let results = join_all(own.map(&set)).await;
+            results.iter().flatten().for_each(|()| count());
+            results.into_iter().collect::<CommandResult>()?;
+        }
+        Ok(())
     }
-    Ok(())
 }
 
 async fn set_acl(client: &Client, AclWrite { path, acl, version }: &AclWrite) -> CommandResult {
@@ -107,7 +132,7 @@ async fn check_not_replaced(client: &Client, batch: &[&Write]) -> CommandResult 
     checks.into_iter().collect()
 }
 
-async fn send(client: &Client, batch: &[&Write]) -> CommandResult {
+pub(super) async fn send(client: &Client, batch: &[&Write]) -> CommandResult {
     // The longest data fits only in a request of its own.
     if let [Write { path, kind: Kind::Set { data: Some(data), seen } }] = batch {
         let set = client.set(path, data).version(seen.map_or(0, |seen| seen.version)).await;
@@ -129,7 +154,8 @@ async fn send(client: &Client, batch: &[&Write]) -> CommandResult {
 }
 
 fn name_conflict(error: CommandError, path: &str) -> CommandError {
-    match error.code {
+    let code = error.code;
+    let named = match code {
         Some(ErrorCode::BadVersion) => conflict(path, "was changed"),
         Some(ErrorCode::NodeExists) => conflict(path, "was created"),
         Some(ErrorCode::NoNode) => conflict(path, "was deleted"),
@@ -138,7 +164,8 @@ fn name_conflict(error: CommandError, path: &str) -> CommandError {
             error.advise("an undo adds before it deletes, so raise the quota while it runs")
         }
         _ => error,
-    }
+    };
+    CommandError { code, ..named }
 }
 
 fn conflict(path: &str, what: &str) -> CommandError {

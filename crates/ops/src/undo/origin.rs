@@ -4,10 +4,12 @@
 //! creation and of its data, and the history of its own ensemble shows those transactions.
 
 use base::Zxid;
-use command::CommandError;
+use command::{CommandError, CommandResult};
+use rookeeper_client::{Client, MultiError};
 
 use super::present::Present;
 use super::{Past, UndoOptions};
+use crate::PathContext;
 
 const OTHER_ENSEMBLE: &str = "the history belongs to another ensemble";
 
@@ -24,6 +26,23 @@ pub fn is_other_ensemble(error: &CommandError) -> bool {
 }
 
 impl Past {
+    /// Returns a zxid that the client's server has applied. On the history's own servers, it is not
+    /// before the end of the history.
+    pub(super) async fn catch_up(&self, client: &Client) -> CommandResult<Zxid> {
+        client.sync(&self.root).await.for_path(&self.root)?;
+        if self.end.is_none_or(|end| end.zxid <= client.last_zxid() || end.zxid.counter() == 0) {
+            return Ok(client.last_zxid());
+        }
+
+        // A log also has the transactions that await their fsync, and `sync` need not wait for
+        // those. A multi does, even one that changes nothing.
+        match client.multi().check("/", -1).await {
+            Err(MultiError::Part { .. }) => {}
+            checked => checked.for_path("/").map(drop)?,
+        }
+        Ok(client.last_zxid())
+    }
+
     /// Compares the end of a source that is up to date with a zxid which the servers had reached
     /// before it was read.
     #[must_use]

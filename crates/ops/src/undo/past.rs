@@ -1,16 +1,16 @@
 //! The state that an undo returns to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use base::Zxid;
+use base::{SessionId, Zxid};
 use inspect::history::{
     Change, Depth, Listing, Moment, Operation, Point, Selection, Source, Znode,
 };
 use tree::Owner;
 
-use super::parent_of;
 use super::path_map::PathMap;
+use super::{ancestors, is_within, parent_of};
 
 /// Each box takes the memory that the scan has just freed for the same znode.
 pub(super) type PastZnodes = PathMap<Box<Znode>>;
@@ -25,6 +25,12 @@ impl Chroot {
     pub fn of(servers: &str) -> Chroot {
         let path = servers.find('/').map_or("", |start| &servers[start..]);
         Chroot(path.trim_end_matches('/').to_owned())
+    }
+
+    /// Returns a connect string without its chroot.
+    #[must_use]
+    pub fn strip(servers: &str) -> &str {
+        servers.split_once('/').map_or(servers, |(hosts, _)| hosts)
     }
 
     /// Returns the server's path for one of the client.
@@ -49,6 +55,33 @@ fn is_reserved_on_server(path: &str) -> bool {
     path.split('/').nth(1) == Some("zookeeper")
 }
 
+/// The znodes that an undo is about.
+pub struct Scope<'a> {
+    /// The chroot of the client.
+    pub chroot: Chroot,
+    /// The client's path of the subtree.
+    pub root: &'a str,
+    /// `None` for the whole subtree.
+    pub deleted_by: Option<&'a DeletedBy>,
+}
+
+/// Limits an undo to the znodes that one session has deleted, and their ancestors.
+pub struct DeletedBy {
+    /// The session.
+    pub session: SessionId,
+    /// The client's path of the subtree in which its deletes count.
+    pub root: String,
+}
+
+impl DeletedBy {
+    fn selects(&self, change: &Change, path: &str) -> bool {
+        change.operation == Operation::Delete
+            && change.session == self.session
+            && !change.is_ephemeral
+            && is_within(path, &self.root)
+    }
+}
+
 /// A subtree at a moment, without its ephemeral znodes.
 pub struct Past {
     pub(super) root: String,
@@ -63,14 +96,15 @@ pub struct Past {
     pub(super) later: BTreeMap<Arc<str>, [(Zxid, i64); 2]>,
     /// The later ranges that could not be read.
     pub(super) gaps: Vec<String>,
+    /// The session and the paths that a [`DeletedBy`] selects.
+    pub(super) deleted: Option<(SessionId, HashSet<Arc<str>>)>,
 }
 
 impl Past {
-    /// Reads the subtree at the client's path `root`, if it fits in `bytes_max`. This blocks.
+    /// Reads a subtree, if it fits in `bytes_max`. This blocks.
     pub fn read(
         source: &Source,
-        chroot: Chroot,
-        root: &str,
+        Scope { chroot, root, deleted_by }: Scope<'_>,
         moment: Moment,
         bytes_max: usize,
         progress: &mut dyn FnMut(u64, u64),
@@ -94,13 +128,14 @@ impl Past {
         let at = state.to;
         let mut znodes = PastZnodes::new(entries);
         let mut notes = state.notes;
-        if ephemerals > 0 {
+        if ephemerals > 0 && deleted_by.is_none() {
             notes.push(format!("ephemeral znodes are not restored; there were {ephemerals}"));
         }
 
         // A parent may have given out more numbers between the moment and its deletion.
         let listing = Listing { selection, since: Some(Moment::Zxid(at.zxid)), has_values: false };
         let mut writes = BTreeMap::new();
+        let mut deleted = HashSet::new();
         let mut follow = |change: Change| {
             let path = chroot.to_client(&change.path);
             let stamp = (change.zxid, change.time_ms);
@@ -113,6 +148,9 @@ impl Past {
                 Operation::SetAcl | Operation::Reconfig => {}
             }
 
+            if deleted_by.is_some_and(|it| it.selects(&change, path)) && change.zxid > at.zxid {
+                select_with_ancestors(path, &znodes, &mut deleted);
+            }
             if let Some(counter) = change.parent_counter
                 && let Some(parent) = parent_of(path).and_then(|parent| znodes.get_mut(parent))
             {
@@ -131,6 +169,18 @@ impl Past {
         let end = later.as_ref().ok().map(|it| it.to);
         // Damage after the moment must not prevent the undo.
         let gaps = later.map_or_else(|error| vec![error], |summary| summary.missing);
-        Ok(Past { root: root.to_owned(), chroot, at, znodes, notes, end, later: writes, gaps })
+        let deleted = deleted_by.map(|it| (it.session, deleted));
+        let root = root.to_owned();
+        Ok(Past { root, chroot, at, znodes, notes, end, later: writes, gaps, deleted })
+    }
+}
+
+/// Selects nothing for a znode that did not exist at the moment.
+fn select_with_ancestors(path: &str, past: &PastZnodes, selected: &mut HashSet<Arc<str>>) {
+    for path in std::iter::once(path).chain(ancestors(path)) {
+        let (shared, then) = past.share(path);
+        if then.is_none() || !selected.insert(shared) {
+            return;
+        }
     }
 }

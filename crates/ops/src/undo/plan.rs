@@ -13,11 +13,11 @@ use tree::Owner;
 use wire::Limits;
 use wire::counter::request_data;
 
+use super::missing::spare_parents;
 use super::past::PastZnodes;
 use super::present::{Current, Present, Versions};
 use super::write::{AclWrite, Capacity, Kind, Write};
 use super::{Past, ancestors, is_within, other_ensemble, parent_of};
-use crate::PathContext;
 use crate::subtree::counters::{Raise, choose_jumps, interim_child, sequence_number};
 
 /// The room that a multi leaves for the headers of its request and transaction.
@@ -103,20 +103,23 @@ pub struct Plan {
     pub rows: Vec<Row>,
     /// The ways in which the result may surprise the user.
     pub notes: Vec<String>,
-    /// The missing history in which a restored znode may have given out more sequence numbers.
-    pub(super) gaps: Vec<String>,
+    /// What may be wrong with the result, because a part of the later history is missing.
+    pub(super) doubt: Option<String>,
     pub(super) first_acls: Vec<AclWrite>,
     pub(super) writes: Vec<Write>,
     /// These replace the interim ACLs.
     pub(super) final_acls: Vec<AclWrite>,
     pub(super) capacity: Capacity,
+    /// True if a znode that another client creates meanwhile is no conflict.
+    pub(super) only_creates: bool,
+    /// With `only_creates`, the creates of the existing ancestors, in case those vanish meanwhile.
+    pub(super) spare_parents: Vec<Write>,
 }
 
 impl Plan {
     /// Reads the subtree and plans its return to `past`. It changes no znode.
-    pub async fn new(client: &Client, past: Past, options: UndoOptions) -> CommandResult<Plan> {
-        client.sync(&past.root).await.for_path(&past.root)?;
-        let before = client.last_zxid();
+    pub async fn new(client: &Client, mut past: Past, options: UndoOptions) -> CommandResult<Plan> {
+        let before = past.catch_up(client).await?;
         let mut present = Present::read(client, &past, options.keeps_values).await?;
         if let Some(evidence) = past.contradicts(&present, before, &options)
             && !options.allows_other_ensemble
@@ -124,32 +127,11 @@ impl Plan {
             return Err(other_ensemble(&evidence));
         }
 
-        let Past { root, chroot, at: to, mut znodes, mut notes, mut gaps, later, .. } = past;
         // The plan can use this memory.
-        drop(later);
-
-        if znodes.is_empty() {
-            let note = format!("{root} did not exist at {to}, or was ephemeral");
-            if !options.prunes {
-                return Err(CommandError::new(note).advise("there is nothing to restore"));
-            }
-            notes.push(note);
-        }
-
-        options
-            .excluded
-            .iter()
-            .try_for_each(|path| check_excluded(path, &root, &znodes, &present))?;
-        znodes.retain(|path| !options.excluded.iter().any(|it| is_within(path, it)));
-        present.exclude(&options.excluded);
-
-        // A znode that has existed all the time has kept its counter.
-        let is_same = |path: &str, then: &Znode| {
-            present.znodes.get(path).is_some_and(|now| now.stat.czxid == then.stat.czxid)
-        };
-        if !options.raises_counters || znodes.iter().all(|(path, then)| is_same(path, then)) {
-            gaps.clear();
-        }
+        past.later.clear();
+        select(&mut past, &mut present, &options)?;
+        let doubt = describe_gaps(&past, &present, &options);
+        let Past { chroot, at: to, mut znodes, notes, .. } = past;
 
         let default = Limits::default().frame_bytes_max;
         let bytes = options.request_bytes_max.unwrap_or(default).min(default);
@@ -160,11 +142,13 @@ impl Plan {
             before,
             rows: Vec::new(),
             notes,
-            gaps,
+            doubt,
             first_acls: Vec::new(),
             writes: Vec::new(),
             final_acls: Vec::new(),
             capacity,
+            only_creates: options.only_creates,
+            spare_parents: Vec::new(),
         };
 
         plan.list_skipped(&znodes, &present, options.only_creates);
@@ -182,10 +166,13 @@ impl Plan {
             choose_jumps(client, raises.iter_mut().collect()).await?;
             plan.add_counters(raises);
         }
-        if !options.only_creates {
+        if options.only_creates {
+            plan.spare_parents = spare_parents(&plan.writes, &znodes, &present);
+        } else {
             plan.handle_newer(&znodes, &present, options.prunes);
         }
 
+        plan.check_permissions(client, &present).await?;
         plan.add_interim_acls(client, &present).await?;
         plan.rows.sort_by(|one, other| one.path.cmp(&other.path));
         Ok(plan)
@@ -366,6 +353,49 @@ impl Plan {
             }
         }
     }
+}
+
+/// Removes the znodes that the undo is to leave alone. Fails if there is nothing to work on.
+fn select(past: &mut Past, present: &mut Present, options: &UndoOptions) -> CommandResult {
+    let Past { root, at, znodes, .. } = past;
+    if znodes.is_empty() {
+        let note = format!("{root} did not exist at {at}, or was ephemeral");
+        if !options.prunes {
+            return Err(CommandError::new(note).advise("there is nothing to restore"));
+        }
+        past.notes.push(note);
+    }
+
+    options.excluded.iter().try_for_each(|path| check_excluded(path, root, znodes, present))?;
+    znodes.retain(|path| !options.excluded.iter().any(|it| is_within(path, it)));
+    present.exclude(&options.excluded);
+
+    let Some((session, deleted)) = &past.deleted else { return Ok(()) };
+    if deleted.is_empty() {
+        let error = CommandError::new(format!(
+            "the history shows no znode of {root} that session {session} has deleted since {at}"
+        ));
+        return Err(past.gaps.iter().fold(error, |error, gap| error.advise(gap)));
+    }
+    znodes.retain(|path| deleted.contains(path));
+    Ok(())
+}
+
+/// Says what the gaps in the later history mean for the undo, if they matter.
+fn describe_gaps(past: &Past, present: &Present, options: &UndoOptions) -> Option<String> {
+    let gap = past.gaps.first()?;
+    if past.deleted.is_some() {
+        return Some(format!("the session may have deleted more, because {gap}"));
+    }
+
+    // A znode that has existed all the time has kept its counter.
+    let is_same = |path: &str, then: &Znode| {
+        present.znodes.get(path).is_some_and(|now| now.stat.czxid == then.stat.czxid)
+    };
+    if !options.raises_counters || past.znodes.iter().all(|(path, then)| is_same(path, then)) {
+        return None;
+    }
+    Some(format!("sequence numbers may recur, because {gap}"))
 }
 
 /// A typo must not let the undo overwrite what was meant to be excluded.

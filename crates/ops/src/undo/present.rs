@@ -195,18 +195,22 @@ async fn check_creatable(client: &Client, past: &Past) -> CommandResult {
         return Ok(());
     }
 
+    topmost_missing(client, root).await.map_or(Ok(()), |missing| {
+        Err(CommandError::new(format!(
+            "{root} cannot return to {at}, because {missing} does not exist; undo or create that"
+        )))
+    })
+}
+
+/// The highest ancestor of `path` that does not exist.
+pub async fn topmost_missing<'p>(client: &Client, path: &'p str) -> Option<&'p str> {
     let mut missing = None;
-    for ancestor in ancestors(root) {
+    for ancestor in ancestors(path) {
         match client.exists(ancestor).await {
             Ok(None) => missing = Some(ancestor),
             // The write reports any error that matters.
             Ok(Some(_)) | Err(_) => break,
         }
     }
-
-    missing.map_or(Ok(()), |missing| {
-        Err(CommandError::new(format!(
-            "{root} cannot return to {at}, because {missing} does not exist; undo or create that"
-        )))
-    })
+    missing
 }

@@ -6,9 +6,11 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
+mod applications;
 mod backup;
 mod bench;
 mod certs;
+mod cleanup_undo;
 mod common_options;
 mod connection;
 mod copies;
@@ -23,6 +25,7 @@ mod large_trees;
 mod limits;
 mod local_cluster;
 mod operators;
+mod permissions;
 mod records;
 mod runbooks;
 mod scripts;

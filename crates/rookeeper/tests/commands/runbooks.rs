@@ -29,7 +29,7 @@ fn unprepared() -> Result<(Workspace, Ensemble, String)> {
 }
 
 /// Repeats `step` on another thread while `work` runs.
-fn beside<T>(mut step: impl FnMut() + Send, work: impl FnOnce() -> T) -> T {
+pub(crate) fn beside<T>(mut step: impl FnMut() + Send, work: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (_running, ended) = mpsc::channel::<()>();
         scope.spawn(move || {

@@ -10,13 +10,13 @@ use wire::CreateMode;
 use crate::Workspace;
 
 /// Dates all earlier changes, and lets them pass the age `+0s`.
-const DATE_CHANGES: &str = "rookeeper create -s /dated- ''; sleep 0.01";
+pub(crate) const DATE_CHANGES: &str = "rookeeper create -s /dated- ''; sleep 0.01";
 
-fn open(here: &Workspace) -> Session {
+pub(crate) fn open(here: &Workspace) -> Session {
     Session::open(here.address.parse().unwrap(), 40_000).unwrap()
 }
 
-fn create_all(session: &mut Session, paths: &str) {
+pub(crate) fn create_all(session: &mut Session, paths: &str) {
     for path in paths.split(' ') {
         session.create(path, b"", CreateMode::Persistent).unwrap();
     }
@@ -212,7 +212,8 @@ fn a_znode_that_changes_after_the_plan_stays() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let client = runtime.block_on(async { Client::connect(&here.address).await }).unwrap();
     let filter = Filter { age_ms: Range::parse_days("+0s").unwrap(), ..Filter::default() };
-    let cleanup = runtime.block_on(Cleanup::plan(&client, "/t", &filter, &mut |_, _| {})).unwrap();
+    let cleanup =
+        runtime.block_on(Cleanup::plan(&client, &client, "/t", &filter, &mut |_, _| {})).unwrap();
 
     create_all(&mut session, "/t/held/lock /t/used/lock");
     for path in ["/t/gone", "/t/new", "/t/used/lock"] {

@@ -1,22 +1,18 @@
 //! `rookeeper undo`. `dev/compat/tests/ensemble/undo.rs` has random workloads, and Apache
 //! ZooKeeper.
 
-use compat::client::Session;
 use compat::ensemble::Ensemble;
 use wire::CreateMode;
 
 use crate::Workspace;
 use crate::interruptions::run_disturbed;
+use crate::space::open;
 
 /// With this line, ACLs apply to the undo.
-const NO_OPERATORS: &str = "rookeeper.localOperators=false";
-
-fn open(here: &Workspace) -> Session {
-    Session::open(here.address.parse().unwrap(), 30_000).unwrap()
-}
+pub(crate) const NO_OPERATORS: &str = "rookeeper.localOperators=false";
 
 /// Runs a script, and returns the command that undoes whatever follows it.
-fn undo_after(here: &Workspace, script: &str) -> String {
+pub(crate) fn undo_after(here: &Workspace, script: &str) -> String {
     here.stdout(script);
     let zxid = open(here).ping().unwrap().header.zxid;
     format!("rookeeper undo --config zoo.cfg --full-speed --to {zxid}")

@@ -1,5 +1,5 @@
-//! Runs three Kafka brokers on three members through an undo, a leader kill and a controller
-//! failover.
+//! Runs three Kafka brokers on three members through a cleanup, an undo, a leader kill and a
+//! controller failover.
 //!
 //! `cargo run -p compat --example kafka` fetches Kafka and builds the release binary, unless
 //! `ROOKEEPER_BIN` names one. With `ROOKEEPER_UNDER_TEST=java`, the members are Apache ZooKeeper's.
@@ -15,7 +15,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
-use compat::{ChildProcess, Settings, javac, ours, process, wait_for, wait_until, workspace};
+use compat::{
+    ChildProcess, Kind, Settings, javac, ours, process, runbook, wait_for, wait_until, workspace,
+};
 use serde_json::Value;
 
 use crate::broker::{Broker, SESSION_TIMEOUT};
@@ -68,6 +70,7 @@ fn run(class_path: &str, folder: &Path) -> Result<()> {
 
     let before = read_registrations(&ensemble)?;
     ensure!(before.brokers.len() == BROKERS, "a broker is not registered: {before:?}");
+    clean_up(&ensemble, &mut load)?;
     undo::lose_topic_settings(&ensemble, &mut load)?;
     wait_for_progress(&mut load, "after the undo")?;
     kill_leader(&mut ensemble, &mut load, &before)?;
@@ -78,6 +81,16 @@ fn run(class_path: &str, folder: &Path) -> Result<()> {
     wait_for_progress(&mut load, "new controller")?;
     println!("{}", load.request("finish", "verified")?);
     Ok(())
+}
+
+/// Follows the runbook, and then deletes a topic, which hangs without `/admin/delete_topics`.
+fn clean_up(ensemble: &Ensemble, load: &mut ChildProcess) -> Result<()> {
+    // The runbook needs a local operator.
+    if !matches!(ensemble[1].kind(), Kind::Java(_)) {
+        runbook::clean_up_beside(&ensemble.folder(1), "Kafka", CHROOT, &format!("{CHROOT}/admin"));
+    }
+    println!("{}", load.request("delete", "deleted")?);
+    wait_for_progress(load, "after the cleanup")
 }
 
 /// Kills the leader under load, checks that Kafka's sessions survive, and restarts the member.

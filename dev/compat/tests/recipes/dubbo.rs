@@ -6,7 +6,9 @@ use anyhow::{Result, ensure};
 use compat::ensemble::TIMEOUT;
 use compat::harness::browser;
 use compat::network::Network;
-use compat::{Conditions, ForeignClient, Kind, Settings, Switch, TestBed, ports, retry, script};
+use compat::{
+    Conditions, ForeignClient, Kind, Settings, Switch, TestBed, ports, retry, runbook, script,
+};
 
 /// Dubbo listens on all addresses, so the test has a network of its own.
 #[test]
@@ -25,6 +27,12 @@ fn discovery_survives_a_leader_kill() -> Result<()> {
         let port = ports::free(7);
         provider.call(&format!("provide 1 {port}"))?;
         wait_for_provider(&mut consumer, 1, port)?;
+
+        // The runbook needs a local operator.
+        if !matches!(ensemble[1].kind(), Kind::Java(_)) {
+            let service = "$(dirname $(rookeeper find /dubbo --name providers --config zoo.cfg))";
+            runbook::clean_up_beside(&ensemble.folder(1), "Dubbo", "/dubbo", service);
+        }
 
         let members = ensemble.leader_first()?;
         ensemble.kill(&members[..1])?;

@@ -2,6 +2,7 @@
 //!
 //! The `library` test of the `rookeeper` package tests each recipe by itself.
 
+mod clickhouse;
 mod commands;
 mod curator;
 mod dubbo;

@@ -5,8 +5,9 @@ use std::num::NonZeroU32;
 use command::{CommandError, CommandResult, eprint_line, outln};
 use formats::escape::{escape_field, escape_json};
 use inspect::history::show_time;
-use ops::space::{CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupOutcome, CleanupSummary};
-use rookeeper_client::{Client, Zxid};
+use ops::space::{CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupOutcome, CleanupSummary, Group};
+use ops::undo::Chroot;
+use rookeeper_client::Client;
 use serde_json::json;
 
 use crate::connection::ConnectionOptions;
@@ -25,6 +26,10 @@ pub(super) struct DeleteOptions {
     #[arg(long, short, requires = "delete")]
     yes: bool,
 
+    /// Also delete the znodes of a known application, such as Kafka or ClickHouse.
+    #[arg(long, requires = "delete")]
+    force: bool,
+
     /// Deletes per second.
     #[arg(long, value_name = "N", requires = "delete", default_value_t = CLEANUP_RATE)]
     rate: NonZeroU32,
@@ -34,10 +39,12 @@ impl DeleteOptions {
     pub(super) async fn run(
         &self,
         client: &Client,
-        cleanup: &Cleanup,
+        mut cleanup: Cleanup,
         options: &Options,
         undo_options: &[String],
     ) -> CommandResult {
+        cleanup.is_forced = self.force;
+        let allowed = cleanup.check_owners();
         let plan = &cleanup.summary;
         if !options.json {
             print_plan(plan);
@@ -46,15 +53,12 @@ impl DeleteOptions {
         let mut undo = None;
         let mut outcome = CleanupOutcome::default();
         let mut applied = Ok(());
-        if self.yes && plan.planned > 0 {
-            let before = cleanup.undo_point(client).await?;
-            let command = undo_command(&plan.path, before, undo_options)?;
+        if self.yes && plan.planned > 0 && allowed.is_ok() {
+            let words = cleanup.undo_words(client).await?;
+            let words = words.iter().chain(undo_options).map(String::as_str);
+            let command = shlex::try_join(words).map_err(CommandError::new)?;
             // This comes first, so that an interrupted cleanup has printed it too.
-            let print = if options.json { eprint_line } else { command::print_line };
-            print(
-                "To bring them back, run this on a member, beside its zoo.cfg, and then add --yes:",
-            );
-            print(&format!("  {command}"));
+            print_undo(&command, options);
             undo = Some(command);
 
             applied = cleanup.apply(client, self.rate, &mut |it| outcome.clone_from(it)).await;
@@ -64,21 +68,22 @@ impl DeleteOptions {
             let value = json!({
                 "plan": plan,
                 "warnings": CLEANUP_WARNINGS,
-                "applied": self.yes && applied.is_ok(),
+                "applied": self.yes && allowed.is_ok() && applied.is_ok(),
                 "outcome": outcome,
                 "undo": undo,
             });
             outln!("{}", escape_json(&value.to_string()));
         } else if plan.planned == 0 {
             outln!("Nothing to delete.");
-        } else if self.yes {
+        } else if undo.is_some() {
             let CleanupOutcome { deleted, changed, .. } = outcome;
             outln!("Deleted {deleted} znodes, and skipped {changed} that have changed meanwhile.");
-        } else {
+        } else if allowed.is_ok() {
             let seconds = plan.planned.div_ceil(self.rate.get() as usize);
             outln!("Nothing was changed. To apply it, add --yes. That takes about {seconds} s.");
         }
 
+        allowed.map_err(|error| error.advise("--force deletes them anyway"))?;
         applied
             .map_err(|error| error.advise("a new run deletes the rest once that is corrected"))?;
         plan.unreadable.check()
@@ -93,11 +98,19 @@ fn print_plan(plan: &CleanupSummary) {
         escape_field(&plan.path),
         show_time(plan.cutoff_ms)
     );
-    for path in &plan.samples {
-        outln!("  {}", escape_field(path));
+    let width = plan.planned.to_string().len();
+    for Group { pattern, count, example } in &plan.groups {
+        let example = if *count > 1 { format!("  (such as {example})") } else { String::new() };
+        outln!("  {count:>width$}  {}{}", escape_field(pattern), escape_field(&example));
     }
-    if plan.planned > plan.samples.len() {
-        outln!("  ... and {} more", plan.planned - plan.samples.len());
+    if plan.omitted_groups > 0 {
+        outln!("  ... and {} more groups; clean one directory at a time", plan.omitted_groups);
+    }
+    if plan.groups.len() > 1 {
+        outln!("Check the rare groups first: they are the most likely to be in use.");
+    }
+    for owned in &plan.applications {
+        outln!("{} owns {} of them.", owned.name, owned.count);
     }
 
     let kept = [
@@ -120,24 +133,33 @@ fn print_plan(plan: &CleanupSummary) {
     }
 }
 
-/// The options with which `undo` finds the history and these servers. This blocks.
-pub(super) fn undo_options(connection: &ConnectionOptions) -> Vec<String> {
-    if let Some(member) = &connection.member {
-        return vec!["--config".to_owned(), member.file.display().to_string()];
-    }
+fn print_undo(command: &str, options: &Options) {
+    let print = if options.json { eprint_line } else { command::print_line };
+    print("To bring them back, run this on a member, beside its zoo.cfg, and then add --yes:");
+    print(&format!("  {command}"));
 
-    // The path is relative to the chroot of these servers.
-    let mut words = vec!["--server".to_owned(), connection.server.clone()];
-    if matches!(find_development_server(connection), Ok(None)) {
-        words.extend(["--config", "zoo.cfg"].map(str::to_owned));
+    // The command has no credentials, because they are secret, or files of this machine.
+    let settings = &options.connection.settings;
+    let has_security = settings.security.tls().is_some() || settings.security.sasl().is_some();
+    if settings.local.is_none() && (settings.auth.is_some() || has_security) {
+        print("On Java, or if you are no local operator, also add your options for TLS and login.");
     }
-    words
 }
 
-/// The command that creates the deleted znodes again.
-fn undo_command(path: &str, before: Zxid, options: &[String]) -> CommandResult<String> {
-    let before = before.to_string();
-    let words = ["rookeeper", "undo", path, "--to", &before, "--missing-only"];
-    let words = words.into_iter().chain(options.iter().map(String::as_str));
-    shlex::try_join(words).map_err(CommandError::new)
+/// The options with which `undo` finds the history, and is a local operator. This blocks.
+pub(super) fn undo_options(connection: &ConnectionOptions) -> [String; 2] {
+    if let Some(member) = &connection.member {
+        // A relative path with directories would not work beside the file.
+        let has_directories = member.file.components().count() > 1;
+        let file = match std::path::absolute(&member.file) {
+            Ok(absolute) if has_directories => absolute,
+            _ => member.file.clone(),
+        };
+        return ["--config".to_owned(), file.display().to_string()];
+    }
+
+    match find_development_server(connection) {
+        Ok(None) => ["--config", "zoo.cfg"].map(str::to_owned),
+        _ => ["--server", Chroot::strip(&connection.server)].map(str::to_owned),
+    }
 }

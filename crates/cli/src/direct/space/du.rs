@@ -6,12 +6,13 @@ use command::{CommandError, CommandResult, eprint_line, print_line};
 use formats::escape::{escape_field, escape_json};
 use inspect::history::show_time;
 use inspect::usage::{Largest, Order, Usage};
-use ops::space::{Unreadable, measure};
+use ops::space::{Measured, Unreadable, measure};
+use ops::undo::Chroot;
 use serde_json::json;
 use storage::DirectoryOptions;
 use tools::du::Files;
 
-use super::with_session;
+use super::{with_session, without_chroot};
 use crate::direct::{Options, parse_path};
 use crate::local::MEMBER_ID;
 use crate::output::{align_columns, show_bytes};
@@ -76,7 +77,7 @@ impl Du {
 
         let mut largest = Largest::new(order, self.limit);
         let mut offered = 0;
-        let (total, unreadable) = self.measure(|usage| {
+        let measured = self.measure(|usage| {
             if usage.depth <= self.depth {
                 largest.offer(&usage);
                 offered += 1;
@@ -86,21 +87,32 @@ impl Du {
         let subtrees = largest.into_sorted();
         let omitted = offered - subtrees.len();
         if self.options.json {
+            let describe = |usage: &Usage| {
+                let mut value = json!(usage);
+                value["applications"] = measured.applications_in(usage).into();
+                value
+            };
             let value = json!({
-                "subtrees": subtrees, "omitted": omitted, "total": total, "unreadable": unreadable
+                "subtrees": Vec::from_iter(subtrees.iter().map(describe)),
+                "omitted": omitted,
+                "total": describe(&measured.total),
+                "unreadable": measured.unreadable,
             });
             print_line(&escape_json(&value.to_string()));
         } else {
-            print_table(&subtrees, omitted, &total);
+            print_table(&subtrees, omitted, &measured);
         }
-        unreadable.check()
+        measured.unreadable.check()
     }
 
-    fn measure(&self, each: impl FnMut(Usage)) -> CommandResult<(Usage, Unreadable)> {
+    fn measure(&self, each: impl FnMut(Usage)) -> CommandResult<Measured> {
         let connection = &self.options.connection;
         let Some(files) = self.files() else {
             return with_session(connection, async |client| {
-                measure(client, &self.path, &mut |_, _| {}, each).await
+                let mut measured = measure(client, &self.path, &mut |_, _| {}, each).await?;
+                without_chroot(client, connection, async |top| measured.find_owners(top).await)
+                    .await?;
+                Ok(measured)
             });
         };
         if connection.has_server_option() {
@@ -116,7 +128,12 @@ impl Du {
         if let Some(zxid) = summary.zxid {
             eprint_line(&format!("note: the files have the tree as of {zxid}"));
         }
-        Ok((summary.total, Unreadable::default()))
+        Ok(Measured {
+            total: summary.total,
+            unreadable: Unreadable::default(),
+            applications: summary.applications,
+            chroot: Chroot::of("/"),
+        })
     }
 
     fn files(&self) -> Option<Files> {
@@ -131,11 +148,20 @@ impl Du {
     }
 }
 
-fn print_table(subtrees: &[Usage], omitted: usize, total: &Usage) {
-    let heading = ["MEMORY", "ZNODES", "EPHEMERAL", "DATA", "NEWEST", "PATH", "WIDEST DIRECTORY"];
+fn print_table(subtrees: &[Usage], omitted: usize, measured: &Measured) {
+    let heading = [
+        "MEMORY",
+        "ZNODES",
+        "EPHEMERAL",
+        "DATA",
+        "NEWEST",
+        "PATH",
+        "WIDEST DIRECTORY",
+        "APPLICATION",
+    ];
     let mut rows = vec![heading.map(str::to_owned)];
-    rows.extend(subtrees.iter().map(|it| format_row(it, &it.path)));
-    rows.push(format_row(total, "total"));
+    rows.extend(subtrees.iter().map(|it| format_row(it, &it.path, measured)));
+    rows.push(format_row(&measured.total, "total", measured));
 
     let mut lines = align_columns(&rows);
     if omitted > 0 {
@@ -144,7 +170,7 @@ fn print_table(subtrees: &[Usage], omitted: usize, total: &Usage) {
     print_line(&lines.join("\n"));
 }
 
-fn format_row(usage: &Usage, label: &str) -> [String; 7] {
+fn format_row(usage: &Usage, label: &str, measured: &Measured) -> [String; 8] {
     let newest = match usage.newest_ms {
         ..=0 => "-".to_owned(),
         time_ms => show_time(time_ms).chars().take(MINUTES_LENGTH).collect(),
@@ -157,6 +183,7 @@ fn format_row(usage: &Usage, label: &str) -> [String; 7] {
             show_bytes(it.list_bytes)
         )
     });
+    let applications = measured.applications_in(usage);
 
     [
         show_bytes(usage.memory_bytes),
@@ -166,5 +193,6 @@ fn format_row(usage: &Usage, label: &str) -> [String; 7] {
         newest,
         escape_field(label).into_owned(),
         widest,
+        if applications.is_empty() { "-".to_owned() } else { applications.join(", ") },
     ]
 }

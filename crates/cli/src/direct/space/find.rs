@@ -8,7 +8,7 @@ use ops::space::{Cleanup, Filter, Found, Range, ZnodeType, find};
 use serde_json::Value;
 
 use super::cleanup::{DeleteOptions, undo_options};
-use super::with_session;
+use super::{with_session, without_chroot};
 use crate::direct::{Options, parse_path};
 
 /// The output is written in pieces of about this size.
@@ -135,8 +135,11 @@ impl Find {
 
             let undo_options = undo_options(connection);
             return with_session(connection, async |client| {
-                let cleanup = Cleanup::plan(client, &self.path, &filter, &mut |_, _| {}).await?;
-                self.deleting.run(client, &cleanup, &self.options, &undo_options).await
+                let progress = &mut |_, _| {};
+                let plan =
+                    async |top: &_| Cleanup::plan(client, top, &self.path, &filter, progress).await;
+                let cleanup = without_chroot(client, connection, plan).await?;
+                self.deleting.run(client, cleanup, &self.options, &undo_options).await
             });
         }
 

@@ -5,6 +5,7 @@ mod du;
 mod find;
 
 use command::{ClosedOutput, CommandResult, on_closed_output};
+use ops::undo::Chroot;
 use rookeeper_client::Client;
 
 use super::{close_session, explain_session_error, open_session, report};
@@ -21,8 +22,9 @@ pub enum SpaceCommand {
     /// Show which subtrees take the most memory.
     ///
     /// Prints a row for each of the largest subtrees below PATH, and then their total. MEMORY
-    /// estimates what a Rookeeper server frees when the subtree is deleted. It walks the tree of
-    /// any server, or reads files instead. The exit code is 1 if an ACL hides a part.
+    /// estimates what a Rookeeper server frees when the subtree is deleted, and APPLICATION names
+    /// the known applications in it. It walks the tree of any server, or reads files instead. The
+    /// exit code is 1 if an ACL hides a part.
     #[command(after_help = "Examples:
   rookeeper du
   rookeeper du /app --depth 3 --sort znodes
@@ -37,7 +39,7 @@ pub enum SpaceCommand {
     #[command(after_help = "Examples:
   rookeeper find / 'lock-*'
   rookeeper find / --children +10000
-  rookeeper find /locks --empty --mtime +7d --delete")]
+  rookeeper find /locks --maxdepth 1 --empty --mtime +7d --delete")]
     Find(Box<find::Find>),
 }
 
@@ -72,4 +74,24 @@ fn with_session<T>(
         close_session(&client).await;
         connection.explain(result).await
     })
+}
+
+/// Runs `work` with a session that has no chroot. That is `client` itself, if it has none.
+async fn without_chroot<T>(
+    client: &Client,
+    connection: &ConnectionOptions,
+    work: impl AsyncFnOnce(&Client) -> CommandResult<T>,
+) -> CommandResult<T> {
+    if client.chroot() == "/" {
+        return work(client).await;
+    }
+
+    let mut connection = connection.clone();
+    connection.server = Chroot::strip(&connection.server).to_owned();
+    connection.settings.reply_bytes_max = Some(REPLY_BYTES_MAX);
+
+    let top = open_session(&connection).await?;
+    let result = work(&top).await;
+    close_session(&top).await;
+    result
 }

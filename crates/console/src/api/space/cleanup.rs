@@ -10,15 +10,16 @@ use std::time::Duration;
 use ops::space::{
     CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupOutcome, CleanupSummary, Filter, Range,
 };
-use rookeeper_client::Client;
+use ops::undo::Chroot;
+use rookeeper_client::{Client, ClientBuilder};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 use super::jobs::{Progress, Reporter, report_walk};
 use super::run_walk;
-use crate::Ensemble;
 use crate::api::{Api, Arguments, Reply};
 use crate::error::ApiError;
+use crate::{Ensemble, tabs};
 
 const PLAN_LIFETIME: Duration = Duration::from_secs(15 * 60);
 
@@ -29,6 +30,8 @@ struct Plan {
     id: u64,
     tab: String,
     cleanup: Rc<Cleanup>,
+    /// Applies only this plan, so that its undo revives nothing else that the tab deletes.
+    session: Option<Client>,
     /// Dropping this cancels the timer.
     _expiry: JoinSet<()>,
 }
@@ -46,12 +49,28 @@ impl PlanSlot {
             slot.clear();
         });
 
-        self.0.replace(Some(Plan { id, tab, cleanup: Rc::new(cleanup), _expiry: expiry }));
+        self.0.replace(Some(Plan {
+            id,
+            tab,
+            cleanup: Rc::new(cleanup),
+            session: None,
+            _expiry: expiry,
+        }));
     }
 
-    fn get(&self, tab: &str, id: u64) -> Result<Rc<Cleanup>, ApiError> {
-        match &*self.0.borrow() {
-            Some(plan) if plan.id == id && plan.tab == tab => Ok(plan.cleanup.clone()),
+    /// Returns a plan and its session, which the first call starts.
+    fn get(
+        &self,
+        tab: &str,
+        id: u64,
+        builder: &ClientBuilder,
+    ) -> Result<(Rc<Cleanup>, Client), ApiError> {
+        match &mut *self.0.borrow_mut() {
+            Some(plan) if plan.id == id && plan.tab == tab => {
+                let session = plan.session.take().map_or_else(|| tabs::start(builder), Ok)?;
+                plan.session = Some(session.clone());
+                Ok((plan.cleanup.clone(), session))
+            }
             _ => {
                 Err(ApiError::new("NoPlan", "the plan has expired or was replaced; make a new one"))
             }
@@ -84,6 +103,11 @@ impl Selection {
         let mut command =
             quote(&["rookeeper", "find", path, "--server", servers, "--mtime", &age])?;
 
+        if arguments.flag("onlyChildren") {
+            filter.depth.below = Some(2);
+            command += " --maxdepth 1";
+        }
+
         if arguments.flag("isEmpty") {
             filter.data_bytes = Range::ZERO;
             filter.children = Range::ZERO;
@@ -111,13 +135,14 @@ impl Selection {
     async fn plan(
         &self,
         client: &Client,
+        top: &Client,
         reporter: &Reporter,
         znodes_max: u64,
     ) -> Result<Cleanup, ApiError> {
         let Selection { path, filter, command } = self;
         let mut progress = reporter.subscribe();
         let mut report = report_walk(reporter);
-        let search = run_walk(client, Cleanup::plan(client, path, filter, &mut report));
+        let search = run_walk(client, Cleanup::plan(client, top, path, filter, &mut report));
 
         tokio::select! {
             planned = search => return planned,
@@ -139,10 +164,11 @@ impl Api {
         let znodes_max = self.limits().cleanup_znodes as u64;
         let slot = self.space.plan.clone();
         let owner = tab.to_owned();
+        let start_top = self.without_chroot(tab, client);
         let client = client.clone();
         self.space.jobs.start(tab, |id, reporter| async move {
             slot.clear();
-            let cleanup = selection.plan(&client, &reporter, znodes_max).await?;
+            let cleanup = selection.plan(&client, &start_top()?, &reporter, znodes_max).await?;
 
             let reply = describe_plan(id, &cleanup.summary, &selection.command);
             slot.store(id, owner, cleanup);
@@ -151,28 +177,23 @@ impl Api {
     }
 
     /// Replies with the command that undoes a plan, which the page shows in its confirmation.
-    pub(super) async fn prepare_cleanup(
-        &self,
-        tab: &str,
-        client: &Client,
-        arguments: &Arguments,
-    ) -> Reply {
-        let cleanup = self.space.plan.get(tab, arguments.number("plan")?)?;
-        let before = cleanup.undo_point(client).await?.to_string();
+    pub(super) async fn prepare_cleanup(&self, tab: &str, arguments: &Arguments) -> Reply {
+        let builder = self.connect_as(tab, &self.ensemble.servers);
+        let (cleanup, client) = self.space.plan.get(tab, arguments.number("plan")?, &builder)?;
 
-        let undo = quote(&["rookeeper", "undo", &cleanup.summary.path, "--to", &before])?;
-        let source = undo_options(&self.ensemble)?;
-        Ok(json!({ "undo": format!("{undo} --missing-only {source}") }))
+        let words = cleanup.undo_words(&client).await?;
+        let words = words.iter().map(String::as_str).chain(undo_options(&self.ensemble));
+        Ok(json!({ "undo": quote(&Vec::from_iter(words))? }))
     }
 
-    pub(super) fn start_cleanup(&self, tab: &str, client: &Client, arguments: &Arguments) -> Reply {
+    pub(super) fn start_cleanup(&self, tab: &str, arguments: &Arguments) -> Reply {
         let id: u64 = arguments.number("plan")?;
         let slot = self.space.plan.clone();
         let owner = tab.to_owned();
-        let client = client.clone();
+        let builder = self.connect_as(tab, &self.ensemble.servers);
 
         self.space.jobs.start(tab, |_, reporter| async move {
-            let cleanup = slot.get(&owner, id)?;
+            let (cleanup, client) = slot.get(&owner, id, &builder)?;
             slot.clear();
 
             let total = cleanup.summary.planned as u64;
@@ -195,6 +216,9 @@ fn describe_plan(id: u64, summary: &CleanupSummary, command: &str) -> Value {
         "withData": summary.with_data,
         "memory": summary.memory_bytes,
         "samples": summary.samples,
+        "groups": summary.groups,
+        "omittedGroups": summary.omitted_groups,
+        "applications": summary.applications,
         "keptEphemeral": summary.kept_ephemeral,
         "keptWithChildren": summary.kept_with_children,
         "keptInDoubt": summary.kept_in_doubt,
@@ -205,12 +229,12 @@ fn describe_plan(id: u64, summary: &CleanupSummary, command: &str) -> Value {
 }
 
 /// The options with which `undo` finds the history and the servers.
-fn undo_options(ensemble: &Ensemble) -> Result<String, ApiError> {
+fn undo_options(ensemble: &Ensemble) -> [&str; 2] {
     // Files without `--config` are those of a developer's servers, which name them to `undo`.
     if !ensemble.directories.is_empty() && ensemble.settings.local.is_none() {
-        return quote(&["--server", &ensemble.servers]);
+        return ["--server", Chroot::strip(&ensemble.servers)];
     }
-    quote(&["--config", "zoo.cfg", "--server", &ensemble.servers])
+    ["--config", "zoo.cfg"]
 }
 
 /// Joins words for a POSIX shell.
@@ -224,8 +248,8 @@ mod tests {
 
     #[test]
     fn the_undo_of_a_developers_server_names_no_configuration() {
-        let mut ensemble = Ensemble { servers: "a".to_owned(), ..Ensemble::default() };
-        assert_eq!(undo_options(&ensemble).unwrap(), "--config zoo.cfg --server a");
+        let mut ensemble = Ensemble { servers: "a/chroot".to_owned(), ..Ensemble::default() };
+        assert_eq!(undo_options(&ensemble), ["--config", "zoo.cfg"]);
 
         ensemble.directories.push(inspect::history::Directory {
             dirs: storage::DirectoryOptions {
@@ -237,7 +261,7 @@ mod tests {
             is_log_dir_named: true,
             sync: None,
         });
-        assert_eq!(undo_options(&ensemble).unwrap(), "--server a");
+        assert_eq!(undo_options(&ensemble), ["--server", "a"]);
     }
 
     #[test]

@@ -7,12 +7,14 @@ mod jobs;
 mod usage;
 
 use command::CommandResult;
-use rookeeper_client::Client;
+use ops::undo::Chroot;
+use rookeeper_client::{Client, ClientBuilder};
 
 use self::cleanup::PlanSlot;
 use self::jobs::Jobs;
-use super::{Api, Arguments, Reply};
+use super::{Api, Arguments, Reply, session};
 use crate::error::ApiError;
+use crate::tabs;
 
 /// What outlives a request of the Space page.
 #[derive(Default)]
@@ -39,14 +41,37 @@ impl Api {
     ) -> Reply {
         let jobs = &self.space.jobs;
         match operation {
-            "space-scan" => usage::start_scan(jobs, tab, client, arguments),
+            "space-scan" => self.start_scan(tab, client, arguments),
             "space-plan" => self.start_plan(tab, client, arguments),
-            "space-prepare" => self.prepare_cleanup(tab, self.writable(client)?, arguments).await,
-            "space-apply" => self.start_cleanup(tab, self.writable(client)?, arguments),
+            "space-prepare" => {
+                self.writable(client)?;
+                self.prepare_cleanup(tab, arguments).await
+            }
+            "space-apply" => {
+                self.writable(client)?;
+                self.start_cleanup(tab, arguments)
+            }
             "space-poll" => jobs.wait(tab, arguments.number("job")?).await,
             "space-cancel" => jobs.cancel(tab, arguments.number("job")?),
             _ => Err(ApiError::invalid("unknown operation")),
         }
+    }
+
+    /// Prepares a further session with the credentials of a tab.
+    fn connect_as(&self, tab: &str, servers: &str) -> ClientBuilder {
+        self.tabs.login(tab).apply(session::builder(self, servers))
+    }
+
+    /// Returns what starts a session without a chroot. A job calls it only in its turn, so that
+    /// waiting jobs hold no connections.
+    fn without_chroot(
+        &self,
+        tab: &str,
+        client: &Client,
+    ) -> impl FnOnce() -> Result<Client, ApiError> + use<> {
+        let builder = self.connect_as(tab, Chroot::strip(&self.ensemble.servers));
+        let client = client.clone();
+        move || if client.chroot() == "/" { Ok(client) } else { tabs::start(&builder) }
     }
 }
 

@@ -5,13 +5,13 @@
 use std::cmp::Reverse;
 
 use inspect::usage::{Largest, Order, Usage};
-use ops::space::{Cleanup, Filter, Range, measure};
+use ops::space::{Cleanup, Filter, Measured, Range, measure};
 use rookeeper_client::Client;
 use serde_json::{Value, json};
 
-use super::jobs::{Jobs, report_walk};
+use super::jobs::report_walk;
 use super::run_walk;
-use crate::api::{Arguments, Reply};
+use crate::api::{Api, Arguments, Reply};
 
 /// The rows for each order: of any depth, and of the root's children.
 const SUBTREES_MAX: usize = 400;
@@ -30,20 +30,24 @@ const LIST_OVERHEAD_BYTES: u64 = 16 + 4 + 68;
 const LARGE_LIST_BYTES: u64 = (JAVA_REPLY_BYTES_MAX * 3).div_ceil(4);
 const LARGE_LISTS_MAX: usize = 20;
 
-pub(super) fn start_scan(jobs: &Jobs, tab: &str, client: &Client, arguments: &Arguments) -> Reply {
-    let path = arguments.path("path")?.to_owned();
-    let client = client.clone();
+impl Api {
+    pub(super) fn start_scan(&self, tab: &str, client: &Client, arguments: &Arguments) -> Reply {
+        let path = arguments.path("path")?.to_owned();
+        let start_top = self.without_chroot(tab, client);
+        let client = client.clone();
 
-    jobs.start(tab, |_, reporter| async move {
-        let mut rows = Rows::new();
-        let mut report = report_walk(&reporter);
-        let walk = measure(&client, &path, &mut report, |usage| rows.offer(usage));
-        let (total, unreadable) = run_walk(&client, walk).await?;
+        self.space.jobs.start(tab, |_, reporter| async move {
+            let mut rows = Rows::new();
+            let mut report = report_walk(&reporter);
+            let walk = measure(&client, &path, &mut report, |usage| rows.offer(usage));
+            let mut measured = run_walk(&client, walk).await?;
+            measured.find_owners(&start_top()?).await?;
 
-        let mut scan = rows.into_json(total, &client.chroot());
-        scan["unreadable"] = json!(unreadable.samples);
-        Ok(scan)
-    })
+            let mut scan = rows.into_json(&measured, &client.chroot());
+            scan["unreadable"] = json!(measured.unreadable.samples);
+            Ok(scan)
+        })
+    }
 }
 
 struct Rows {
@@ -93,22 +97,22 @@ impl Rows {
     }
 
     /// The rows are sorted by path, so a parent comes before its children.
-    fn into_json(mut self, total: Usage, chroot: &str) -> Value {
-        self.record_list(&total);
+    fn into_json(mut self, measured: &Measured, chroot: &str) -> Value {
+        self.record_list(&measured.total);
 
-        let mut rows = vec![total];
+        let mut rows = vec![measured.total.clone()];
         rows.extend(self.subtrees.into_iter().chain(self.children).flat_map(Largest::into_sorted));
         rows.sort_unstable_by(|one, other| one.path.cmp(&other.path));
         rows.dedup_by(|one, other| one.path == other.path);
 
         let mut scan = json!({});
-        scan["rows"] = rows.into_iter().map(|it| describe_row(&it, chroot)).collect();
+        scan["rows"] = rows.into_iter().map(|it| describe_row(&it, measured, chroot)).collect();
         scan["largeLists"] = self.large_lists.iter().map(describe_list).collect();
         scan
     }
 }
 
-fn describe_row(usage: &Usage, chroot: &str) -> Value {
+fn describe_row(usage: &Usage, measured: &Measured, chroot: &str) -> Value {
     let any_age = Filter { age_ms: Range { from: Some(1), below: None }, ..Filter::default() };
     let can_clean = usage.children > 0 && Cleanup::check(chroot, &usage.path, &any_age).is_ok();
 
@@ -121,6 +125,7 @@ fn describe_row(usage: &Usage, chroot: &str) -> Value {
         "dataBytes": usage.bytes,
         "newestMs": usage.newest_ms,
         "unreadable": usage.unreadable,
+        "applications": measured.applications_in(usage),
         "canClean": can_clean,
     })
 }
