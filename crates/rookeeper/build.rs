@@ -1,4 +1,4 @@
-//! Finds the commit and date for the version string.
+//! Finds the commit and date for the version string, and passes on the optimization level.
 //!
 //! The script reruns when a source of the binary changes, not when `HEAD` moves, so a commit alone
 //! never causes a relink. The string stays true: it names a commit with exactly these sources, or
@@ -29,6 +29,7 @@ fn main() {
         });
     println!("cargo::rustc-env=ROOKEEPER_COMMIT={commit}");
     println!("cargo::rustc-env=ROOKEEPER_COMMIT_SECONDS={seconds}");
+    println!("cargo::rustc-env=ROOKEEPER_OPT_LEVEL={}", env::var("OPT_LEVEL").unwrap_or_default());
 }
 
 fn variable(name: &str) -> Option<String> {

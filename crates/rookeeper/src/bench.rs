@@ -150,6 +150,10 @@ pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
 }
 
 pub(crate) fn run(command: Command) -> CommandResult {
+    if let Some(notice) = crate::build_profile::unoptimized_notice() {
+        command::eprint_line(&format!("note: {notice}"));
+    }
+
     let progress = &mut Progress::new();
     let done = match command {
         Command::Load(it) => it.servers.clone().run(|target| load::load(it, target, progress)),

@@ -103,11 +103,11 @@ fn start_queue(mut out: impl Write + Send + 'static) -> io::Result<BoxMakeWriter
     std::thread::Builder::new().name("log-lines".into()).spawn(write)?;
 
     // The default hook would block on a full pipe, and the process would never abort.
-    std::panic::set_hook(Box::new(|panic| {
+    crate::build_profile::abort_on_panic(|panic| {
         let backtrace = std::backtrace::Backtrace::capture();
         QUEUE.push(format!("{panic}\n{backtrace}\n").as_bytes());
         QUEUE.wait_until_written(FLUSH_TIMEOUT);
-    }));
+    });
     Ok(BoxMakeWriter::new(QueueWriter::new(&QUEUE)))
 }
 
@@ -120,4 +120,32 @@ pub(crate) fn report_suppressed() {
 pub(crate) fn finish() {
     RATE_LIMIT.report(true);
     QUEUE.wait_until_written(FLUSH_TIMEOUT);
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::os::unix::process::ExitStatusExt;
+    use std::process::Command;
+    use std::{env, io, thread};
+
+    const SIGABRT: i32 = 6;
+
+    #[test]
+    fn a_panic_on_another_thread_is_logged_and_aborts() {
+        const IN_CHILD: &str = "ROOKEEPER_TEST_PANICS";
+        if env::var_os(IN_CHILD).is_some() {
+            super::start_queue(io::stderr()).unwrap();
+            thread::spawn(|| panic!("a broken invariant")).join().unwrap_err();
+            return;
+        }
+
+        // A core dump lands in the working directory.
+        let folder = tempfile::tempdir().unwrap();
+        let mut child = Command::new(env::current_exe().unwrap());
+        child.arg("a_panic_on_another_thread").env(IN_CHILD, "1").current_dir(&folder);
+
+        let output = child.output().unwrap();
+        assert_eq!(output.status.signal(), Some(SIGABRT), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains("a broken invariant"));
+    }
 }

@@ -1,6 +1,6 @@
 //! Dispatches every subcommand, and has those that need the server, the console or the benchmark.
 //!
-//! - `serve`, `logging/`, `allocator`: `rookeeper server` and its process.
+//! - `serve`, `logging/`, `allocator`, `build_profile`: `rookeeper server` and its process.
 //! - `doctor/`, `recover/`, `quorum_dump`: run the server's code on files, without serving.
 //! - `ensemble/`: supervises several local servers.
 //! - `web_console/`, `bench/`: start the console and the benchmark.
@@ -9,6 +9,7 @@
 mod allocator;
 #[cfg(target_os = "linux")]
 mod bench;
+mod build_profile;
 mod doctor;
 mod ensemble;
 mod help;
@@ -278,6 +279,7 @@ fn check_operator(command: &Command, matches: &ArgMatches) -> CommandResult {
 }
 
 fn main() -> ExitCode {
+    build_profile::abort_on_panic(std::panic::take_hook());
     platform::process::run_main(parse_and_run)
 }
 

@@ -234,6 +234,10 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
         }
     }
 
+    if let Some(notice) = crate::build_profile::unoptimized_notice() {
+        tracing::info!("{notice}");
+    }
+
     server::set_memory_purge(purge);
     let server = Server::start(config, before_serving).map_err(start_error)?;
 

@@ -1,16 +1,23 @@
-//! How the binary under test was built: without mutants, and with our allocator options.
+//! How the binary under test was built: its mutants, allocator, panics and optimization.
 
 #![cfg(target_os = "linux")]
 
+use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, Output};
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
+use compat::Workspace;
 use compat::workspace::{BIN, binary};
+use rustix::process::Signal;
 
 /// True only for the test build of `cargo xtask`, which proves that these checks detect mutants.
 fn expects_mutants() -> bool {
-    cfg!(rookeeper_mutants) && env::var_os(BIN).is_none()
+    cfg!(rookeeper_mutants) && is_built_with_the_tests()
+}
+
+fn is_built_with_the_tests() -> bool {
+    env::var_os(BIN).is_none_or(|it| it == env!("CARGO_BIN_EXE_rookeeper"))
 }
 
 fn version(variables: &[(&str, &str)]) -> Result<Output> {
@@ -39,4 +46,26 @@ fn the_allocator_has_our_options() -> Result<()> {
         assert!(report.contains(&format!("Set conf value: {option}\n")), "{report}");
     }
     Ok(())
+}
+
+/// The standard library panics if it cannot print the error about the missing folder.
+#[test]
+fn a_panic_aborts_the_process() -> Result<()> {
+    let script = "TMPDIR=$PWD/missing exec rookeeper server --temporary 2> /dev/full";
+    let status = Workspace::without_server().command(script).status()?;
+    assert_eq!(status.signal(), Some(Signal::ABORT.as_raw()), "{status}");
+    Ok(())
+}
+
+#[test]
+fn an_unoptimized_server_and_benchmark_say_so_once() {
+    let here = Workspace::new();
+    let log = here.server.as_ref().unwrap().log();
+    let stderr = here.run("rookeeper create /b; rookeeper bench clear /b", 0).stderr;
+
+    let [in_log, in_bench] = [log, stderr].map(|it| it.matches("is unoptimized").count());
+    assert_eq!(in_log, in_bench);
+    if is_built_with_the_tests() {
+        assert_eq!(in_log, usize::from(env!("ROOKEEPER_OPT_LEVEL") == "0"));
+    }
 }
