@@ -197,9 +197,12 @@ pub fn run_campaign(name: &str) -> Result<()> {
         let seed = first_seed.wrapping_add(progress.done);
         eprintln!("{name}: {} of {} {}, seed {seed}", progress.done, campaign.total, campaign.unit);
         let begun = Instant::now();
+        // The default profile optimizes no checker.
+        let has_profile = campaign.suite.iter().any(|it| it.starts_with("--profile"));
         let mut test = Command::new("cargo");
         test.current_dir(root())
             .args(["test", "--quiet"])
+            .args((!has_profile).then_some("--profile=ci"))
             .args(campaign.suite)
             .args(["--", "--nocapture"])
             .env(campaign.variable, slice.to_string())

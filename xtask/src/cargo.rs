@@ -29,7 +29,6 @@ pub fn test_build(subcommand: &str) -> Command {
     let mut cargo = command(subcommand);
     cargo.args(["--workspace", "--profile=ci", "--features=rookeeper-sim/xtask"]);
     add_rustflag(&mut cargo, MUTANTS_FLAG);
-    cargo.env("JEMALLOC_OVERRIDE", allocator_library());
     cargo
 }
 
@@ -49,13 +48,6 @@ pub(crate) fn add_rustflag(cargo: &mut Command, flag: &str) {
     } else {
         cargo.env("RUSTFLAGS", flags.join(" "));
     }
-}
-
-/// The copy of the release build's jemalloc that the test build links. Compiling it a second time
-/// would take minutes.
-#[must_use]
-pub fn allocator_library() -> PathBuf {
-    test_program("jemalloc/libjemalloc_pic.a")
 }
 
 /// A program of the test build.

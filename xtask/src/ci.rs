@@ -33,7 +33,7 @@ pub struct Options {
     /// After a failure, run everything that does not depend on the failed step.
     #[arg(long)]
     keep_going: bool,
-    /// Run only what needs neither a release build nor Java: format, tidy, lints and unit.
+    /// Run only what does not need Java: format, tidy, lints and unit.
     #[arg(long, conflicts_with = "only")]
     quick: bool,
     /// Add more of the same: most seeds, the search for each mutant, every pair of conditions, and
@@ -136,10 +136,7 @@ mod tests {
     #[test]
     fn a_step_brings_what_it_needs_and_nothing_else() {
         assert_eq!(selected(&Options::only("format")).unwrap().0, ["format"]);
-        assert_eq!(
-            selected(&Options::only("unit")).unwrap().0,
-            ["nextest", "allocator", "build-tests", "unit"]
-        );
+        assert_eq!(selected(&Options::only("unit")).unwrap().0, ["nextest", "build-tests", "unit"]);
         assert_eq!(selected(&Options::default()).unwrap().0.len(), STEPS.len());
     }
 

@@ -8,6 +8,7 @@
 //! - `now`, `prng`: time and randomness as values.
 //! - `capabilities`: the requests beyond Apache ZooKeeper's that a leader can prepare.
 //! - `host`: host names as Java prints them.
+//! - `sample`: how much of a long test a plain `cargo test` runs.
 //! - `mutant`: bugs that a test can switch on, to prove that the checkers find them.
 #![no_std]
 
@@ -20,6 +21,7 @@ mod ids;
 mod mutant;
 mod now;
 mod prng;
+mod sample;
 
 pub use capabilities::Capabilities;
 pub use host::resolvable_host;
@@ -27,3 +29,4 @@ pub use ids::{Epoch, ServerId, SessionId, Zxid};
 pub use mutant::{HAS_MUTANTS, Mutant, is_planted, plant};
 pub use now::Now;
 pub use prng::Prng;
+pub use sample::sample_or;

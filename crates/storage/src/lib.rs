@@ -66,7 +66,6 @@ pub use backup::{
     Rebuild, RestorePoint,
 };
 pub use directory::{DataDirectory, DirectoryOptions, JavaProcess, ReplacedFiles, changes_znodes};
-#[cfg(any(test, feature = "fakes"))]
 pub use disk::fake::{FakeDisk, Fault, SilentFault};
 pub use disk::{Access, Disk, DiskFile, DiskSpace, Entry, FileIdentity, OverlayDisk, RealDisk};
 pub use epochs::EpochFile;

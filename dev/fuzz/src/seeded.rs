@@ -4,12 +4,12 @@
 
 use std::process::ExitCode;
 
-use base::Prng;
+use base::{Prng, sample_or};
 use libtest_mimic::{Arguments, Failed, Trial};
 
 use crate::{TARGETS, Target, load_corpus, mutate};
 
-const DEFAULT_CASES: usize = 2000;
+const DEFAULT_CASES: usize = sample_or(100, 2000);
 
 /// These take far longer for an input than the others, so they get a tenth of the mutations.
 const SLOW_TARGETS: &[&str] =
@@ -40,7 +40,11 @@ fn check(target: &Target) -> Result<(), Failed> {
     let cases = std::env::var("ROOKEEPER_CASES").map_or(Ok(DEFAULT_CASES), |text| text.parse())?;
     let mut prng = Prng::new(seed);
     let corpus = [(target.examples)(), load_corpus(target).expect("the corpus")].concat();
-    let cases = if SLOW_TARGETS.contains(&target.name) { corpus.len() + cases / 10 } else { cases };
+    let cases = if SLOW_TARGETS.contains(&target.name) {
+        corpus.len() + cases / 10
+    } else {
+        cases.max(corpus.len())
+    };
     for run in 0..cases {
         let input = corpus.get(run).cloned().unwrap_or_else(|| {
             let mut input = corpus[prng.pick(corpus.len())].clone();

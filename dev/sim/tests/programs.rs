@@ -2,10 +2,11 @@
 
 mod common;
 
+use base::sample_or;
 use common::{assert_deterministic, run_count, run_seeds, seeds};
 use sim::Plan;
 
-const RUNS: u64 = 15;
+const RUNS: u64 = sample_or(2, 15);
 
 #[test]
 fn recipes_keep_their_guarantees_under_faults() {
@@ -15,5 +16,5 @@ fn recipes_keep_their_guarantees_under_faults() {
 #[test]
 fn equal_plans_give_equal_runs() {
     // Capped, because a soak run repeats this test in every slice.
-    assert_deterministic(Plan::for_any_recipe, (run_count(RUNS) / 10).min(50));
+    assert_deterministic(Plan::for_any_recipe, (run_count(RUNS) / 10).clamp(1, 50));
 }

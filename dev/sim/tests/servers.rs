@@ -3,10 +3,16 @@
 
 mod common;
 
+use base::sample_or;
 use common::{assert_deterministic, run_count, run_seeds, seeds};
 use sim::{Plan, Summary};
 
-const RUNS: u64 = 20;
+const RUNS: u64 = sample_or(1, 20);
+
+/// The runs of a test that gets this part of them, but at least `least` outside a sample.
+fn share(divisor: u64, least: u64) -> u64 {
+    (run_count(RUNS) / divisor).max(sample_or(1, least))
+}
 
 /// Runs seeds with this lowest bit: 1 for a standalone server, 0 for an ensemble. Asserts that the
 /// runs have enough load and faults.
@@ -42,76 +48,76 @@ fn an_ensemble_passes_all_checks_under_faults() {
 
 #[test]
 fn serving_members_have_one_history_after_a_majority_is_restored() {
-    run_seeds(Plan::for_restore, " --restore", seeds(run_count(RUNS) / 2));
+    run_seeds(Plan::for_restore, " --restore", seeds(share(2, 1)));
 }
 
 #[test]
 fn an_ensemble_passes_all_checks_while_it_reconfigures() {
-    let count = (run_count(RUNS) / 5).max(8);
+    let count = share(5, 8);
     let Summary { reconfigs, .. } = run_seeds(Plan::for_reconfig, " --reconfig", seeds(count));
     assert!(reconfigs as u64 > 2 * count, "only {reconfigs} reconfigurations took effect");
-    assert_deterministic(Plan::for_reconfig, 1);
+    assert_deterministic(Plan::for_reconfig, sample_or(0, 1));
 }
 
 #[test]
 fn fast_failover_keeps_its_promises() {
-    run_seeds(Plan::for_failover, " --failover", seeds((run_count(RUNS) / 5).max(8)));
+    run_seeds(Plan::for_failover, " --failover", seeds(share(5, 8)));
 }
 
 #[test]
 fn writes_expiries_and_events_come_in_time_under_gray_failures() {
-    run_seeds(Plan::for_gray_failures, " --gray-failures", seeds((run_count(RUNS) / 10).max(4)));
-    assert_deterministic(Plan::for_gray_failures, 1);
+    run_seeds(Plan::for_gray_failures, " --gray-failures", seeds(share(10, 4)));
+    assert_deterministic(Plan::for_gray_failures, sample_or(0, 1));
 }
 
 #[test]
 fn waiting_requests_pass_all_checks_under_faults() {
-    run_seeds(Plan::for_waits, " --waits", seeds((run_count(RUNS) / 5).max(8)));
-    assert_deterministic(Plan::for_waits, 1);
+    run_seeds(Plan::for_waits, " --waits", seeds(share(5, 8)));
+    assert_deterministic(Plan::for_waits, sample_or(0, 1));
 }
 
 #[test]
 fn local_sessions_pass_all_checks_under_faults() {
-    run_seeds(Plan::for_local_sessions, " --local-sessions", seeds((run_count(RUNS) / 20).max(4)));
+    run_seeds(Plan::for_local_sessions, " --local-sessions", seeds(share(20, 4)));
 }
 
 #[test]
 fn read_only_mode_passes_all_checks_under_faults() {
-    run_seeds(Plan::for_read_only_mode, " --read-only", seeds((run_count(RUNS) / 20).max(4)));
+    run_seeds(Plan::for_read_only_mode, " --read-only", seeds(share(20, 4)));
 }
 
 #[test]
 fn keepers_operations_pass_all_checks_under_faults() {
-    run_seeds(Plan::for_keeper, " --keeper", seeds((run_count(RUNS) / 20).max(4)));
+    run_seeds(Plan::for_keeper, " --keeper", seeds(share(20, 4)));
 }
 
 #[test]
 fn an_online_restore_takes_effect_wholly_or_not_at_all() {
-    run_seeds(Plan::for_online_restore, " --online-restore", seeds((run_count(RUNS) / 20).max(4)));
+    run_seeds(Plan::for_online_restore, " --online-restore", seeds(share(20, 4)));
 }
 
 #[test]
 fn routine_operations_lose_no_data_and_split_no_ensemble() {
     // Eight consecutive seeds run each kind of operations.
-    run_seeds(Plan::for_operations, " --operations", seeds((run_count(RUNS) / 5).max(8)));
-    assert_deterministic(Plan::for_operations, 1);
+    run_seeds(Plan::for_operations, " --operations", seeds(share(5, 8)));
+    assert_deterministic(Plan::for_operations, sample_or(0, 1));
 }
 
 #[test]
 fn growth_by_rolling_restart_keeps_one_history() {
-    run_seeds(Plan::for_growth, " --grow", seeds((run_count(RUNS) / 10).max(4)));
+    run_seeds(Plan::for_growth, " --grow", seeds(share(10, 4)));
 }
 
 #[test]
 fn clients_are_served_only_as_the_users_that_they_have_authenticated_as() {
     // Eight consecutive seeds run each policy on a server and on an ensemble.
-    let count = (run_count(RUNS) / 10).max(8);
+    let count = share(10, 8);
     let summary = run_seeds(Plan::for_sasl, " --sasl", seeds(count));
     assert!(summary.checked as u64 > 500 * count, "only {} replies were checked", summary.checked);
-    assert_deterministic(Plan::for_sasl, 1);
+    assert_deterministic(Plan::for_sasl, sample_or(0, 1));
 }
 
 #[test]
 fn equal_plans_give_equal_runs() {
-    assert_deterministic(Plan::from_seed, run_count(RUNS) / 10);
+    assert_deterministic(Plan::from_seed, share(10, 1));
 }

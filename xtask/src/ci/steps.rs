@@ -1,18 +1,16 @@
 //! The steps of `xtask ci`, and what each runs.
 
-use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use anyhow::{Result, ensure};
 
 use super::job::Job;
 use super::nextest::{self, Run};
 use super::prerequisites::{self as tools, Prerequisite};
 use super::suites::{self, SUITE_TESTS};
 use super::{bare, linters, scenarios};
-use crate::workspace::{BIN, binary, cache, root, target};
+use crate::workspace::{BIN, binary, cache, release_build, root, target};
 use crate::{cargo, fetch, package, platforms, tidy};
 
 /// The step that runs the suites.
@@ -162,16 +160,8 @@ pub(super) const STEPS: &[Step] = &[
         ..CHECK
     },
     Step {
-        name: "allocator",
-        description: "jemalloc, compiled once for both builds",
-        lane: Lane::Release,
-        requires: tools::BUILD,
-        run: build_allocator,
-        ..CHECK
-    },
-    Step {
         name: "build-release",
-        description: "the binary that the suites run; with --full, exactly as users get it",
+        description: "with --full, the binary for the suites, exactly as users get it",
         lane: Lane::Release,
         requires: tools::BUILD,
         run: build_release,
@@ -181,7 +171,8 @@ pub(super) const STEPS: &[Step] = &[
         name: "build-tests",
         description: "all tests, with the mutants compiled in",
         lane: Lane::Tests,
-        needs: &["nextest", "allocator"],
+        needs: &["nextest"],
+        requires: tools::BUILD,
         run: nextest::build,
         ..CHECK
     },
@@ -240,7 +231,6 @@ pub(super) const STEPS: &[Step] = &[
         name: "lints",
         description: "clippy",
         lane: Lane::Background,
-        needs: &["allocator"],
         requires: &[tools::CLIPPY],
         run: |job| {
             job.check(cargo::test_build("clippy --all-targets").args(["--", "-D", "warnings"]))
@@ -278,45 +268,24 @@ fn web_tool(name: &str) -> Command {
     command
 }
 
-/// The Cargo profile of the binary that the suites run.
-fn profile(job: &Job) -> &'static str {
-    if job.options.full { "release" } else { "suites" }
-}
-
+/// The binary that the suites run. Only `--full` pays for a second build.
 pub(super) fn binary_under_test(job: &Job) -> Result<PathBuf> {
-    let built = || target().join(profile(job)).join("rookeeper");
-    Ok(std::path::absolute(std::env::var_os(BIN).map_or_else(built, PathBuf::from))?)
-}
-
-fn build_allocator(job: &mut Job) -> Result<()> {
-    // Selecting `rookeeper` too gives the features of the release build, which reuses the result.
-    let mut build = cargo::command("build --lib -p tikv-jemalloc-sys -p rookeeper");
-    build.args(["--profile", profile(job)]);
-    let mut built = None;
-    let status = job.execute(build.arg("--message-format=json-render-diagnostics"), |line| {
-        let Ok(message) = serde_json::from_str::<Value>(line) else { return true };
-        if message["package_id"].as_str().is_some_and(|id| id.contains("#tikv-jemalloc-sys@")) {
-            built = message["out_dir"].as_str().map(PathBuf::from).or(built.take());
-        }
-        false
-    })?;
-    ensure!(status.success(), "failed to build jemalloc");
-    let built = built.context("cargo did not report where it built jemalloc")?;
-    let (library, copy) =
-        (fs::read(built.join("lib/libjemalloc_pic.a"))?, cargo::allocator_library());
-    if !fs::read(&copy).is_ok_and(|old| old == library) {
-        copy.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(copy, library)?;
-    }
-    Ok(())
+    let built = match job.options.full {
+        true => target().join("release/rookeeper"),
+        false => cargo::test_program("rookeeper"),
+    };
+    Ok(std::path::absolute(std::env::var_os(BIN).map_or(built, PathBuf::from))?)
 }
 
 fn build_release(job: &mut Job) -> Result<()> {
-    if std::env::var_os(BIN).is_none() {
-        return job.check(cargo::command("build --bin rookeeper --profile").arg(profile(job)));
+    if std::env::var_os(BIN).is_some() {
+        ensure!(binary().is_file(), "{BIN} names {}, which is not a file", binary().display());
+        job.print(&format!("skipped; {BIN} names {}", binary().display()));
+    } else if job.options.full {
+        job.check(&mut release_build())?;
+    } else {
+        job.print("skipped; it needs --full");
     }
-    ensure!(binary().is_file(), "{BIN} names {}, which is not a file", binary().display());
-    job.print(&format!("skipped; {BIN} names {}", binary().display()));
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use core::hash::BuildHasher;
 use std::collections::{HashSet, VecDeque};
 use std::vec::Vec;
 
-use base::{Epoch, ServerId, SessionId, Zxid};
+use base::{Epoch, ServerId, SessionId, Zxid, sample_or};
 use foldhash::quality::FixedState;
 use wire::{LeaseId, LeaseReply, LeaseRequest, SessionTouch};
 
@@ -374,9 +374,9 @@ impl World {
 
 #[test]
 fn leases_and_fences_hold_in_every_order_while_clocks_drift_by_half_a_percent() {
-    let states = World::new(3, 5, true).explore().unwrap();
+    let states = World::new(sample_or(1, 3), 5, true).explore().unwrap();
     std::println!("{states} states");
-    assert!(states > 10_000, "only {states} states");
+    assert!(states > sample_or(1000, 10_000), "only {states} states");
 }
 
 #[test]
@@ -385,11 +385,14 @@ fn the_check_finds_a_drift_beyond_the_margin() {
     assert_eq!(World::new(1, 10, true).explore(), Err(violation));
 }
 
+// Like the searches for mutants, this search and the next need the optimized build of the gate.
+#[cfg(rookeeper_mutants)]
 #[test]
 fn the_check_finds_a_move_without_a_fence() {
     assert_eq!(World::new(3, 0, false).explore(), Err("an old connection is resumed"));
 }
 
+#[cfg(rookeeper_mutants)]
 #[test]
 fn the_check_finds_a_connection_that_is_held_after_a_fallback() {
     let world = World { closes_after_fallback: false, ..World::new(2, 0, true) };

@@ -541,7 +541,7 @@ fn seeds() -> Vec<u64> {
     let number = |key| std::env::var(key).ok().map(|text| text.parse().unwrap());
     match number("SEED") {
         Some(seed) => vec![seed],
-        None => (1..=number("SEEDS").unwrap_or(30)).collect(),
+        None => (1..=number("SEEDS").unwrap_or(base::sample_or(4, 30))).collect(),
     }
 }
 

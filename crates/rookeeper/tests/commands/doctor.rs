@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use base::sample_or;
 use compat::{ports, release, wait_until, workspace};
 
 use crate::Workspace;
@@ -118,7 +119,7 @@ fn the_verdict_is_true_for_every_fixture() {
     assert!(fixtures.len() > 40, "{fixtures:?}");
 
     for config in [0, 3].map(config) {
-        for fixture in &fixtures {
+        for fixture in fixtures.iter().step_by(sample_or(5, 1)) {
             assert_verdict_is_true(&install(fixture, &config), &fixture.to_string_lossy());
         }
     }
@@ -131,8 +132,8 @@ fn the_verdict_is_true_for_every_kind_of_directory() {
         damage() { printf XXXX | dd of=$1 bs=1 seek=$2 conv=notrunc; }";
 
     // One of three members may start without its data, and one of two may not.
-    for config in [0, 2, 3].map(config) {
-        for change in CHANGES {
+    for (index, config) in [0, 2, 3].map(config).into_iter().enumerate() {
+        for change in CHANGES.iter().skip(sample_or(index, 0)).step_by(sample_or(3, 1)) {
             let here = install(&fixture, &config);
             here.stdout(&format!("{prelude}\n{change}"));
             assert_verdict_is_true(&here, change);

@@ -7,6 +7,7 @@ use std::process::{Output, Stdio};
 use std::thread;
 use std::time::Duration;
 
+use base::sample_or;
 use compat::client::Session;
 use compat::retry;
 use rookeeper_client::SessionId;
@@ -40,7 +41,7 @@ struct Scenario<'s> {
 
 impl Scenario<'_> {
     fn run(self, here: &Workspace) {
-        for signal in [Signal::INT, Signal::TERM, Signal::KILL] {
+        for signal in [Signal::INT, Signal::TERM, Signal::KILL].into_iter().take(sample_or(1, 3)) {
             let writes = (0..).take_while(|write| self.run_once(here, signal, *write)).count();
             assert!(writes > 0, "{} has no write", self.command);
         }

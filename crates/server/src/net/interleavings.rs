@@ -26,7 +26,7 @@ use crate::metrics::{Metrics, Recorder};
 const REQUESTS: &[u8] = b"AbCDef";
 
 /// Schedules for each combination of a limit and a full socket.
-const SCHEDULES: usize = 500;
+const SCHEDULES: usize = base::sample_or(100, 500);
 
 thread_local! {
     // Shuttle runs all of its threads on the test's thread.

@@ -5,7 +5,6 @@ use std::fmt;
 use std::io;
 use std::path::Path;
 
-#[cfg(any(test, feature = "fakes"))]
 pub mod fake;
 mod identity;
 mod overlay;

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use base::{Prng, Zxid};
+use base::{Prng, Zxid, sample_or};
 
 use super::{create, layout, only, tree_at};
 use crate::disk::Disk;
@@ -85,9 +85,9 @@ fn calls_of(groups: i64, from: &FakeDisk) -> u64 {
 fn any_single_fault_preserves_synced_txns() {
     let calls = calls_of(7, &FakeDisk::new());
     assert!(calls > 100);
-    for call in 0..calls {
+    for call in (0..calls).step_by(sample_or(7, 1)) {
         for fault in FAULTS {
-            for seed in 0..4 {
+            for seed in 0..sample_or(1, 4) {
                 let disk = FakeDisk::new();
                 let mut reached = Reached::default();
                 disk.fail(call, fault);
@@ -107,7 +107,7 @@ fn any_single_fault_preserves_synced_txns() {
 #[test]
 fn second_fault_during_recovery_preserves_synced_txns() {
     let calls = calls_of(4, &FakeDisk::new());
-    for first in 0..calls {
+    for first in (0..calls).step_by(sample_or(7, 1)) {
         let mut second = 0;
         loop {
             let disk = FakeDisk::new();
@@ -160,7 +160,8 @@ fn epochs_never_regress_under_two_faults() {
     let before = disk.calls();
     enter_epoch(&disk, 10, &mut saved).unwrap();
     let calls = disk.calls() - before;
-    for (first, second) in (0..calls).flat_map(|first| (0..calls).map(move |it| (first, it))) {
+    let pairs = (0..calls).flat_map(|first| (0..calls).map(move |it| (first, it)));
+    for (first, second) in pairs.step_by(sample_or(29, 1)) {
         for (fault, is_killed) in FAULTS.into_iter().flat_map(|it| [(it, true), (it, false)]) {
             let (disk, mut saved) = begin();
             disk.fail(first, fault);

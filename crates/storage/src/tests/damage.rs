@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use base::{Prng, Zxid};
+use base::{Prng, Zxid, sample_or};
 
 use super::crash::{open, start};
 use super::{at, create, only, tree_at};
@@ -80,7 +80,7 @@ fn corruption_is_reported_or_loses_nothing() {
     let damageable: Vec<&PathBuf> =
         files.iter().filter(|(_, content)| !content.is_empty()).map(|(path, _)| path).collect();
     let (mut prng, mut refused) = (Prng::new(env_number("ROOKEEPER_SEED", 5)), 0);
-    let cases = env_number("ROOKEEPER_CASES", 2000);
+    let cases = env_number("ROOKEEPER_CASES", sample_or(100, 2000));
     for case in 0..cases {
         let disk = FakeDisk::new();
         let damaged = damageable[random_index(&mut prng, damageable.len())];

@@ -124,7 +124,7 @@ fn seed() -> proptest::test_runner::RngSeed {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: seed(), failure_persistence: None, ..ProptestConfig::with_cases(200) })]
+    #![proptest_config(ProptestConfig { rng_seed: seed(), failure_persistence: None, ..ProptestConfig::with_cases(base::sample_or(10, 200)) })]
 
     #[test]
     fn what_is_appended_in_groups_is_read_in_order(

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use base::{SessionId, Zxid};
+use base::{SessionId, Zxid, sample_or};
 use wire::{Acl, CreateTtlTxn, CreateTxn, OpCode, Perms, Txn};
 
 use super::{at, create, created, cut, flip, layout, log, only, padded, snapshot, tree_at, txn};
@@ -547,7 +547,7 @@ fn truncated_log_recovers_a_prefix_of_the_history() {
 fn a_bit_flipped_anywhere_never_adds_or_changes_a_transaction() {
     let bytes = log([create(1), create(2), create(3)]);
     let digests: Vec<u64> = (0..=3).map(|last| tree_at(last).digest()).collect();
-    for bit in 0..bytes.len() * 8 {
+    for bit in (0..bytes.len() * 8).step_by(sample_or(7, 1)) {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         if let Ok(recovered) = start(&one_log(0, flipped).disk(), &RecoveryOptions::default()) {

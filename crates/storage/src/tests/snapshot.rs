@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use base::{SessionId, Zxid};
+use base::{SessionId, Zxid, sample_or};
 use tree::Tree;
 use wire::{LogEntry, Txn};
 
@@ -114,7 +114,7 @@ fn any_bit_flip_is_detected() {
     let disk = FakeDisk::new();
     let file = write(&disk, &mut tree_at(2), SnapshotOptions::default());
     let bytes = disk.content(&file.path).unwrap();
-    for bit in 0..bytes.len() * 8 {
+    for bit in (0..bytes.len() * 8).step_by(sample_or(29, 1)) {
         let mut flipped = bytes.clone();
         flipped[bit / 8] ^= 1 << (bit % 8);
         disk.put(&file.path, &flipped);
@@ -131,7 +131,7 @@ fn truncation_is_detected_except_after_a_seal() {
         let bytes = disk.content(&file.path).unwrap();
         // Older servers end a snapshot before the optional trailers.
         let ends = [bytes.len() - 21, bytes.len() - 54];
-        for length in 0..bytes.len() {
+        for length in (0..bytes.len()).step_by(sample_or(7, 1)) {
             disk.put(&file.path, &bytes[..length]);
             let old = compression == Compression::None && ends.contains(&length);
             assert_eq!(load(&disk, &file).is_ok(), old, "{compression:?} {length}");

@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
-use base::{SessionId, Zxid};
+use base::{SessionId, Zxid, sample_or};
 use inspect::Result;
 use inspect::admin_port::{AdminUrl, Download};
 use inspect::archive::{Members, Synced};
@@ -273,7 +273,7 @@ fn every_damaged_byte_and_truncation_is_refused() {
         fixture.restored(RestorePoint::End).is_err()
     };
     // The steps are prime, so that they reach every part of a tar block.
-    for at in (0..intact.len()).step_by(7) {
+    for at in (0..intact.len()).step_by(sample_or(61, 7)) {
         let mut flipped = intact.clone();
         flipped[at] ^= 1;
         assert!(is_refused(&flipped), "byte {at}");

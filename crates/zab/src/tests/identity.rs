@@ -6,7 +6,7 @@ use std::string::ToString;
 use std::sync::Arc;
 use std::vec::Vec;
 
-use base::{Epoch, ServerId, Zxid};
+use base::{Epoch, ServerId, Zxid, sample_or};
 
 use super::cluster::{Action, Cluster};
 use super::known_faults::in_any_order;
@@ -316,7 +316,7 @@ fn a_standalone_server_that_becomes_a_member_founds_an_ensemble() {
 /// Servers crash, lose their logs, and restart as either kind of server.
 #[test]
 fn no_member_is_kept_out_of_its_own_ensemble() {
-    for seed in 0..300 {
+    for seed in 0..sample_or(12, 300) {
         let mut run = Run::new(seed);
         let ids: Vec<i64> = run.cluster.servers.keys().map(|id| id.0).collect();
         run.cluster.observer_masters = (seed % 4 == 0).then_some(seed);

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use base::{Capabilities, Epoch, Prng, ServerId, Zxid};
+use base::{Capabilities, Epoch, Prng, ServerId, Zxid, sample_or};
 
 use super::random::TIMING;
 use crate::*;
@@ -78,7 +78,7 @@ fn any_report(prng: &mut Prng) -> Arc<IdentityReport> {
 #[test]
 fn no_input_from_the_network_causes_a_panic() {
     let (mut led, mut followed) = (0, 0);
-    for seed in 0..1000 {
+    for seed in 0..sample_or(60, 1000) {
         let mut prng = Prng::new(seed);
         let config = QuorumConfig::new(Quorum::Majority([1, 2].map(ServerId).into()), [].into());
         let history =
@@ -136,5 +136,8 @@ fn no_input_from_the_network_causes_a_panic() {
             }
         }
     }
-    assert!(led > 100 && followed > 100, "only {led} epochs were led, and {followed} followed");
+    assert!(
+        led.min(followed) > sample_or(3, 100),
+        "only {led} epochs were led, and {followed} followed"
+    );
 }

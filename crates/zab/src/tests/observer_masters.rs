@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::format;
 use std::vec::Vec;
 
-use base::ServerId;
+use base::{ServerId, sample_or};
 
 use super::cluster::{Action, Cluster};
 use super::random::{Run, TIMING};
@@ -139,7 +139,7 @@ fn an_observer_follows_reconfigurations_through_its_master() {
 #[test]
 fn observers_behind_masters_get_the_committed_history_under_faults() {
     let mut committed = 0;
-    for seed in 0..100 {
+    for seed in 0..sample_or(5, 100) {
         let mut run = Run::with_masters(seed);
         run.start(&[1, 2, 3, 4, 5]);
         run.run_with_faults(8000, false);
@@ -148,5 +148,5 @@ fn observers_behind_masters_get_the_committed_history_under_faults() {
         run.assert_one_history(seed);
         committed += run.cluster.committed.len();
     }
-    assert!(committed > 3000, "{committed} transactions");
+    assert!(committed > sample_or(150, 3000), "{committed} transactions");
 }

@@ -1,6 +1,6 @@
 //! A running ensemble replaces its history with a snapshot.
 
-use base::{Epoch, ServerId};
+use base::{Epoch, ServerId, sample_or};
 
 use super::cluster::{Action, RESTORED};
 use super::random::{Run, TIMING};
@@ -43,7 +43,7 @@ fn any_voter_restores_in_an_epoch_above_the_snapshots() {
 #[test]
 fn restores_among_faults_keep_one_history() {
     let mut restores = 0;
-    for seed in 0..60 {
+    for seed in 0..sample_or(3, 60) {
         let mut run = Run::of_three(seed, TIMING);
         run.start_all();
         for _ in 0..20 {
@@ -55,5 +55,5 @@ fn restores_among_faults_keep_one_history() {
         run.assert_one_history(seed);
         restores += run.restores();
     }
-    assert!(restores > 100, "{restores} restores");
+    assert!(restores > sample_or(3, 100), "{restores} restores");
 }

@@ -2,7 +2,7 @@
 
 use std::format;
 
-use base::ServerId;
+use base::{ServerId, sample_or};
 
 use super::cluster::{Action, Cluster};
 use super::random::{Run, TIMING};
@@ -168,7 +168,7 @@ fn voters_that_lead_alone_never_choose_the_same_epoch() {
 #[test]
 fn a_correct_oracle_loses_nothing_under_faults() {
     let mut alone = 0;
-    for seed in 0..60 {
+    for seed in 0..sample_or(3, 60) {
         let mut run = Run::with_oracle(seed, 2, 1);
         for _ in 0..6 {
             let authorized = ServerId(1 + i64::from(run.prng.one_in(2)));
@@ -184,5 +184,5 @@ fn a_correct_oracle_loses_nothing_under_faults() {
             run.assert_one_history(seed);
         }
     }
-    assert!(alone > 200, "a voter led alone {alone} times");
+    assert!(alone > sample_or(10, 200), "a voter led alone {alone} times");
 }

@@ -2,7 +2,7 @@
 
 use std::vec::Vec;
 
-use base::{Prng, ServerId};
+use base::{Prng, ServerId, sample_or};
 
 use super::cluster::{Action, Cluster};
 use super::failover::FAST;
@@ -123,7 +123,8 @@ fn assert_recovers(run: &mut Run, seed: u64) {
 #[test]
 fn fast_failover_is_safe_under_gray_faults() {
     let (mut committed, mut causes) = (0, Vec::new());
-    let seeds = if std::env::var("ROOKEEPER_WIDE_CHECK").is_ok() { 3000 } else { 100 };
+    let seeds =
+        if std::env::var("ROOKEEPER_WIDE_CHECK").is_ok() { 3000 } else { sample_or(10, 100) };
     for seed in 0..seeds {
         let mut run = Run::new(seed);
         run.cluster = Cluster::new(run.voters, i64::from(seed % 2 == 0), FAST);
@@ -145,28 +146,31 @@ fn fast_failover_is_safe_under_gray_faults() {
         committed += run.cluster.committed.len();
         causes.append(&mut run.cluster.causes);
     }
-    assert!(committed > 5000, "{committed} transactions");
+    assert!(committed > sample_or(500, 5000), "{committed} transactions");
     for cause in [
         ElectionCause::LeaderLost(LeaderLostReason::Silent),
         ElectionCause::SteppedDown(StepDownReason::DiskStalled),
         ElectionCause::SteppedDown(StepDownReason::Transferred(ServerId(1))),
     ] {
         let count = causes.iter().filter(|it| **it == cause).count();
-        assert!(count > 10, "{cause:?} occurs {count} times");
+        assert!(count > sample_or(0, 10), "{cause:?} occurs {count} times");
     }
 }
 
 #[test]
 fn committed_transactions_survive_and_reach_every_server() {
     let (mut committed, mut epochs) = (0, 0);
-    for seed in 0..400 {
+    for seed in 0..sample_or(8, 400) {
         let mut run = Run::new(seed);
         run.run_with_faults(8000, false);
         assert_recovers(&mut run, seed);
         committed += run.cluster.committed.len();
         epochs += run.cluster.leaders.len();
     }
-    assert!(epochs > 1000 && committed > 30_000, "{epochs} epochs, {committed} transactions");
+    assert!(
+        epochs > sample_or(20, 1000) && committed > sample_or(600, 30_000),
+        "{epochs} epochs, {committed} transactions"
+    );
 }
 
 /// However many servers lose their logs, the rest may become unavailable but never continue without
@@ -174,12 +178,12 @@ fn committed_transactions_survive_and_reach_every_server() {
 #[test]
 fn a_server_that_lost_its_log_does_not_vote() {
     let mut committed = 0;
-    for seed in 0..200 {
+    for seed in 0..sample_or(8, 200) {
         let mut run = Run::new(seed);
         run.run_with_faults(8000, true);
         committed += run.cluster.committed.len();
     }
-    assert!(committed > 5000, "{committed} transactions");
+    assert!(committed > sample_or(200, 5000), "{committed} transactions");
 }
 
 /// The stalled server would win every election: it has the same history and the highest id.

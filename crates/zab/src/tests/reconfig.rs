@@ -4,7 +4,7 @@ use std::format;
 use std::string::String;
 use std::vec::Vec;
 
-use base::ServerId;
+use base::{ServerId, sample_or};
 
 use super::cluster::{Action, Cluster};
 use super::random::{Run, TIMING};
@@ -43,7 +43,7 @@ impl Run {
     }
 
     pub(super) fn converge(&mut self) {
-        for _ in 0..150 {
+        for _ in 0..sample_or(6, 150) {
             self.settle();
             self.pass_time();
         }
@@ -260,7 +260,7 @@ fn random_changes_among_faults_keep_one_history() {
         let first = run.peers().next().unwrap().membership();
         assert!(run.peers().all(|peer| peer.membership() == first), "seed {seed}");
     }
-    assert!(changes > 1000, "{changes} changes");
+    assert!(changes > sample_or(40, 1000), "{changes} changes");
 }
 
 /// A leader that restarts first has a quorum of the new list with the two new servers, while the

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use base::Prng;
+use base::{Prng, sample_or};
 use libtest_mimic::{Failed, Trial};
 use rookeeper_scripts::golden::Runner;
 
@@ -49,7 +49,7 @@ const ONE_HISTORY: [&str; 7] = ["empty", "current", "stale", "read", "live", "lo
 const ORDERS: [&[&[usize]]; 3] = [&[&[1, 2, 3]], &[&[1], &[2], &[3]], &[&[3], &[2], &[1]]];
 
 /// Without `ROOKEEPER_FULL`, one case in this many runs.
-const SAMPLE_DIVISOR: u64 = 100;
+const SAMPLE_DIVISOR: u64 = sample_or(1000, 100);
 
 /// One remedy can uncover the next cause: other lists, damaged files, and then other ensembles.
 const REMEDIES_MAX: usize = 4;
