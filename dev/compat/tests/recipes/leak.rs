@@ -106,7 +106,8 @@ async fn follow_runbook(
     let in_first_row = table.lines().nth(1).and_then(parse_locks_row);
     ensure!(in_first_row.is_some_and(|znodes| znodes > leaked), "{table}");
 
-    let changes = execute(find_writers)?;
+    // A member that has joined by a snapshot lists the changes, and then reports that gap.
+    let changes = execute(&format!("set +o pipefail; {find_writers}"))?;
     ensure!(changes.contains(BUSY_LOCK), "{changes}");
 
     let planned = execute(plan)?;
