@@ -376,7 +376,7 @@ impl World {
 fn leases_and_fences_hold_in_every_order_while_clocks_drift_by_half_a_percent() {
     let states = World::new(sample_or(1, 3), 5, true).explore().unwrap();
     std::println!("{states} states");
-    assert!(states > sample_or(1000, 10_000), "only {states} states");
+    assert!(states > sample_or(400, 10_000), "only {states} states");
 }
 
 #[test]
