@@ -109,6 +109,10 @@ fn what_no_caller_sees_is_logged() -> Result<()> {
     let log = Log::default();
     let writer = log.clone();
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone());
+
+    // While there is only one subscriber, tracing asks the thread that first reaches a log line
+    // whether it is wanted. That of another test would switch the line off for this one too.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let _default = tracing::subscriber::set_default(subscriber.finish());
 
     block_on_one_thread(async {
