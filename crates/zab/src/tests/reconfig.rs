@@ -43,7 +43,7 @@ impl Run {
     }
 
     pub(super) fn converge(&mut self) {
-        for _ in 0..sample_or(6, 150) {
+        for _ in 0..150 {
             self.settle();
             self.pass_time();
         }
@@ -238,7 +238,7 @@ fn the_old_quorum_alone_does_not_serve_while_a_change_is_pending() {
 #[test]
 fn random_changes_among_faults_keep_one_history() {
     let mut changes = 0;
-    for seed in 0..150 {
+    for seed in 0..sample_or(6, 150) {
         let mut run = Run::with_joiners(seed, 6);
         for _ in 0..40 {
             let roles = ["participant", "participant", "observer"];
