@@ -1,10 +1,12 @@
 //! The server's log: where lines go, and the limits that keep logging from harming the server.
+//! `recipes` has the log of the recipe commands.
 
 mod file;
 mod java_layout;
 mod queue;
 mod rate_limit;
 pub(crate) mod ready_lines;
+pub(crate) mod recipes;
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Write};

@@ -338,6 +338,7 @@ fn run(command: Command, matches: &ArgMatches) -> ExitCode {
         Command::Subtree(command) => command.run().into(),
         Command::Space(command) => command.run().into(),
         Command::Recipe(command) => {
+            logging::recipes::start();
             let has_child = matches!(matches.try_get_raw("command"), Ok(Some(_)));
             cli::recipes::run(&command, has_child).into()
         }

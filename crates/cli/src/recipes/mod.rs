@@ -10,7 +10,6 @@ mod holders;
 mod input;
 mod jobs;
 mod locks;
-mod log;
 mod members;
 mod naming;
 mod output;
@@ -32,6 +31,7 @@ use context::run_subcommand;
 use output::report;
 
 pub use child::Guarded;
+pub use output::report_without_blocking;
 
 /// Exit code: the requested item does not exist, or the version does not match.
 const ABSENT: u8 = 1;
@@ -157,8 +157,6 @@ struct Connection {
 /// command to run.
 #[must_use]
 pub fn run(command: &Command, has_child: bool) -> u8 {
-    log::start();
-
     let work = async {
         match command {
             Command::Lock(lock) => run_subcommand(lock).await,

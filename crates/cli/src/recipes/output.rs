@@ -43,9 +43,9 @@ pub(super) fn report(text: &str) {
     eprint_line(&format!("rookeeper: {}", escape_field(text)));
 }
 
-/// Like [`report`], for use while a command may run. A full pipe must not keep this process from
+/// Prints a line on stderr while a command may run. A full pipe must not keep this process from
 /// pinging, or from stopping the command.
-pub(super) fn report_without_blocking(text: &str) {
+pub fn report_without_blocking(text: &str) {
     /// A line, and a sender that is dropped once it is written.
     type Line = (String, SyncSender<()>);
     static LINES: LazyLock<SyncSender<Line>> = LazyLock::new(|| {

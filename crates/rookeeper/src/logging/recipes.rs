@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Write};
 
+use cli::recipes::report_without_blocking;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::filter::Targets;
@@ -9,14 +10,12 @@ use tracing_subscriber::layer::Context;
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{Layer, registry};
 
-use super::output::report_without_blocking;
-
 /// The commands report connection changes in their own words, and only if they last.
 const DEFAULT_FILTER: &str = "rookeeper_recipes=warn,rookeeper_client::security=warn";
 
 /// Starts printing. `RUST_LOG` counts only if it names these libraries, since it is usually meant
 /// for the command that they run.
-pub(super) fn start() {
+pub(crate) fn start() {
     let wanted = std::env::var("RUST_LOG").unwrap_or_default();
     let own = wanted.split(',').filter(|directive| directive.starts_with("rookeeper_"));
     let filter: Vec<&str> = [DEFAULT_FILTER].into_iter().chain(own).collect();
