@@ -10,6 +10,10 @@ mod runner;
 mod syntax;
 
 fn main() -> std::process::ExitCode {
+    // While there is only one subscriber, tracing asks the thread that first reaches a log line
+    // whether it is wanted. A test without a `Log` would switch the line off for the others too.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
+
     rookeeper_scripts::golden::main_with::<runner::ScriptRunner>(
         env!("CARGO_MANIFEST_DIR"),
         disks::trials(),
