@@ -313,11 +313,12 @@ impl Shell {
         client.ok_or_else(|| CommandError::new("Not connected"))
     }
 
-    /// True if the session has ended because SASL authentication failed.
-    pub(crate) fn has_sasl_failed(&self) -> bool {
-        self.client.as_ref().is_some_and(|client| {
-            client.status().state == State::AuthFailed && client.last_connect_error().is_some()
-        })
+    /// True if SASL has failed, or the server has rejected credentials in a shell with `--auth`.
+    pub(crate) fn has_login_failed(&self) -> bool {
+        let Some(client) = &self.client else { return false };
+        let has_sasl_failed = client.last_connect_error().is_some();
+        let has_auth_option = self.invocation.connection.settings.auth.is_some();
+        client.status().state == State::AuthFailed && (has_sasl_failed || has_auth_option)
     }
 
     pub(crate) fn servers(&self) -> &str {

@@ -174,7 +174,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
         && let Err(error) = shell.client()
     {
         // The exit code must not depend on whether the rejection arrives before the command.
-        if shell.has_sasl_failed() {
+        if shell.has_login_failed() {
             return Err(error);
         }
         // Apache's shell treats this as a success. Strict mode does not.

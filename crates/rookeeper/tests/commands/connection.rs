@@ -58,6 +58,13 @@ fn credentials_come_from_the_option_or_the_variable() {
 }
 
 #[test]
+fn a_shell_command_fails_also_if_the_credentials_were_rejected_before_it() {
+    // The second command begins after the rejection, and only its exit code counts.
+    let script = "rookeeper shell --auth unknown:x <<< $'ls /\\nls /'";
+    Workspace::new().expect(script, 1, "rejected the credentials");
+}
+
+#[test]
 fn a_refused_connection_is_reported_without_waiting_for_the_timeout() {
     let workspace = Workspace::without_server();
     let message = format!("cannot connect to {}: Connection refused", workspace.closed);
