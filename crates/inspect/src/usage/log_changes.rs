@@ -94,6 +94,8 @@ impl LogChanges {
             Some(Change::Set { data_bytes, mtime }) => set_data(&mut size, data_bytes, mtime),
             Some(Change::Deleted | Change::Created(_) | Change::Replaced(_)) => return,
         }
+
+        size.footprint.had_children |= self.directories.contains_key(path);
         self.visit_with_created(path, size, visit);
     }
 
@@ -109,9 +111,8 @@ impl LogChanges {
         visit: &mut dyn FnMut(&str, ZnodeSize),
     ) {
         // Visits one znode, and returns the changes of its children.
-        let mut enter = |path: &str, mut size: ZnodeSize| {
+        let mut enter = |path: &str, size: ZnodeSize| {
             let children = self.directories.get_key_value(path);
-            size.footprint.had_children |= children.is_some();
             if !self.closed_sessions.contains(&size.session) {
                 visit(path, size);
             }
@@ -140,6 +141,10 @@ fn record_edit(directories: &mut ByName<ByName<Change>>, edit: &Edit<'_>, mtime:
     }
 
     let (parent, name) = wire::path::split(edit.path).unwrap_or_default();
+    if edit.operation == Operation::Create {
+        mark_as_parent(directories, parent);
+    }
+
     let siblings = directories.entry(parent.into()).or_default();
     let data_bytes = data_bytes(edit.data);
     let change = match (edit.operation, siblings.get_mut(name)) {
@@ -168,8 +173,59 @@ fn record_edit(directories: &mut ByName<ByName<Change>>, edit: &Edit<'_>, mtime:
     siblings.insert(name.into(), change);
 }
 
+/// Notes that a znode from the log has got a child. Its directory does not show that, because it
+/// can also hold the deleted children of an earlier znode at `path`.
+fn mark_as_parent(directories: &mut ByName<ByName<Change>>, path: &str) {
+    let (parent, name) = wire::path::split(path).unwrap_or_default();
+    let change = directories.get_mut(parent).and_then(|siblings| siblings.get_mut(name));
+    if let Some(Change::Created(size) | Change::Replaced(size)) = change {
+        size.footprint.had_children = true;
+    }
+}
+
 fn set_data(size: &mut ZnodeSize, data_bytes: u32, mtime: i64) {
     size.footprint.data_bytes = data_bytes;
     size.footprint.was_set = true;
     size.mtime = mtime;
+}
+
+#[cfg(test)]
+mod tests {
+    use base::SessionId;
+    use wire::{CreateTxn, DeleteTxn, TxnHeader};
+
+    use super::*;
+
+    fn create(path: &str) -> Txn<'_> {
+        let path = path.into();
+        Txn::Create(CreateTxn { path, data: None, acl: None, ephemeral: false, parent_cversion: 1 })
+    }
+
+    fn delete(path: &str) -> Txn<'_> {
+        Txn::Delete(DeleteTxn { path: path.into() })
+    }
+
+    /// The znodes that have had children, among the root and those that `log` creates.
+    fn parents_after(log: Vec<Txn<'_>>) -> Vec<String> {
+        let mut changes = LogChanges::new(Zxid(0));
+        for (txn, zxid) in log.into_iter().zip((1..).map(Zxid)) {
+            let header = TxnHeader { session: SessionId(1), cxid: 0, zxid, time_ms: 0, op: 0 };
+            changes.record(&LogEntry { header, txn, digest: None }).unwrap();
+        }
+
+        let mut parents = Vec::new();
+        changes.visit_stored("/", &StatPersisted::default(), None, &mut |path, size| {
+            parents.extend(size.footprint.had_children.then(|| path.to_owned()));
+        });
+        parents
+    }
+
+    #[test]
+    fn a_znode_that_is_created_again_has_had_only_its_own_children() {
+        let mut log = vec![delete("/a/old"), delete("/a"), create("/a")];
+        assert_eq!(parents_after(log.clone()), ["/"]);
+
+        log.extend([create("/a/new"), delete("/a/new")]);
+        assert_eq!(parents_after(log), ["/", "/a"]);
+    }
 }
