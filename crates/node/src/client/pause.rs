@@ -134,7 +134,8 @@ impl ClientConnection {
         let progress = Progress {
             arrived_bytes: self.state.received_bytes() + unread_bytes as u64,
             unprocessed_bytes: self.unprocessed_bytes(),
-            unanswered_requests: self.state.queued_requests(),
+            // A low rate would otherwise spread the progress of a frozen client over minutes.
+            unanswered_requests: if self.is_delayed() { 0 } else { self.state.queued_requests() },
         };
 
         // The C client sends no ping while it awaits replies, so requests count until they start.

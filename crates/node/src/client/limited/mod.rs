@@ -265,6 +265,11 @@ impl ClientConnection {
         status
     }
 
+    /// True if the oldest queued request waits for a limit.
+    pub(super) fn is_delayed(&self) -> bool {
+        self.limiter.as_ref().is_some_and(|it| it.is_delayed)
+    }
+
     /// True if the queue has requests that wait for the server, and not for a limit.
     pub(super) fn has_unstarted_requests(&self) -> bool {
         self.limiter.as_ref().is_some_and(|it| !it.is_delayed && it.held.front().is_some())

@@ -186,6 +186,20 @@ fn a_rate_allows_one_second_at_once_and_is_then_exact() {
 }
 
 #[test]
+fn delayed_requests_do_not_prolong_the_renewals_for_half_a_frame() {
+    let mut peer = Peer::connect(&table(requests(1)));
+    peer.send(OpCode::GetData, GET_ROOT, 20);
+    peer.connection.receive(&frame(OpCode::GetData, GET_ROOT)[..6], &mut peer.host);
+
+    for now_ms in (0..10_000).step_by(100) {
+        peer.advance(now_ms);
+        peer.connection.wait(crate::Pause::InputMemory, &peer.host);
+    }
+    let renewed_ms = peer.connection.state.last_seen_ms();
+    assert!((2000..3000).contains(&renewed_ms), "{renewed_ms}");
+}
+
+#[test]
 fn connections_get_equal_shares_whatever_their_requests() {
     let (table, sizes) = (table(requests(300)), [1, 10, 200]);
     Peer::connect(&table).send(OpCode::Multi, &multi(300), 1);
