@@ -36,9 +36,12 @@ impl ServerCore {
         self.start_ready(cx);
     }
 
-    /// Sets whether so much waits for this server's disk that its clients' writes must not start.
+    /// Sets whether so much waits for this server's disk that writes must wait for it.
     pub fn set_log_behind(&mut self, is_behind: bool) {
         self.intake.is_log_behind = is_behind;
+        if let Some(member) = self.replication.member_mut() {
+            member.peer.set_log_behind(is_behind);
+        }
     }
 
     fn start_ready(&mut self, cx: &mut Context<'_>) {

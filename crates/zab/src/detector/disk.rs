@@ -19,6 +19,8 @@ pub(crate) struct DiskMonitor {
     /// `None` while the disk is idle.
     wait: Option<Wait>,
     probe: Probe,
+    /// See [`Peer::set_log_behind`](crate::Peer::set_log_behind).
+    pub(crate) is_behind: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

@@ -166,6 +166,12 @@ impl Leader {
         history: &History<P>,
         ctx: &Context<'_, P>,
     ) -> Option<Zxid> {
+        // Each commit lets a follower forward another write, which a slow disk here must queue.
+        let awaits_disk = ctx.detector.disk.is_behind && history.committed() > history.persisted();
+        if awaits_disk && self.handing_over.is_none() {
+            return None;
+        }
+
         let is_logged = |zxid| self.is_logged_by_quorum(zxid, history, ctx);
         let first = history.first_uncommitted().filter(|first| is_logged(*first))?;
 

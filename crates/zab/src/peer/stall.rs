@@ -9,7 +9,7 @@
 
 use super::Peer;
 use super::role::Role;
-use crate::contract::{Effect, ElectionCause, LeaderLostReason};
+use crate::contract::{Effect, ElectionCause, LeaderLostReason, StepDownReason};
 use crate::detector::stall_threshold_ms;
 
 impl<P: Clone> Peer<P> {
@@ -20,6 +20,12 @@ impl<P: Clone> Peer<P> {
             && self.role.epoch().is_none()
             && !matches!(self.role, Role::Leading(_))
             && self.is_dispensable(self.me)
+    }
+
+    /// Sets whether the appends that wait for the disk take too much memory. A leader then commits
+    /// no more until it has logged its last commit, which slows down the writers on all members.
+    pub fn set_log_behind(&mut self, is_behind: bool) {
+        self.detector.disk.is_behind = is_behind;
     }
 
     fn stall_threshold_ms(&self) -> i64 {
@@ -74,17 +80,25 @@ impl<P: Clone> Peer<P> {
     /// Ends the role if the others commit without this server, and it can no longer serve its
     /// clients from memory.
     pub(super) fn handle_log_queue_full(&mut self, now_ms: i64) {
-        let stalled_ms = self.detector.disk.stalled_ms().unwrap_or(0);
-        let has_failover = self.role.failover_timeout_ms().is_some();
-        if !has_failover || stalled_ms < 2 * self.stall_threshold_ms() {
-            return;
-        }
-
         // Only a commit beyond this server's durable log shows that the others' disks are better.
         if self.history.committed() <= self.history.persisted() {
             return;
         }
 
+        // Without fast failover there is no hand-over, but all writes wait for such a leader.
+        let stalled_ms = self.detector.disk.stalled_ms().unwrap_or(0);
+        if self.role.failover_timeout_ms().is_none() {
+            let blocks_writes = self.detector.disk.is_behind && self.role.leader().is_some();
+            if blocks_writes && stalled_ms >= self.timing.sync_ms {
+                let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
+                self.start_election(now_ms, Some(cause));
+            }
+            return;
+        }
+
+        if stalled_ms < 2 * self.stall_threshold_ms() {
+            return;
+        }
         self.try_with_role(now_ms, |role, history, ctx| {
             let Some(leader) = role.leader_mut() else {
                 return Err(ElectionCause::LeaderLost(LeaderLostReason::DiskStalled));
