@@ -17,11 +17,15 @@ const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go bac
 const TOO_OLD: &str = "  error: ZooKeeper before 3.4.6 cannot hold an election with Rookeeper; \
     first upgrade every member to 3.4.14, or stop all members and switch them together";
 
+/// The three numbers at the start of a version.
+pub(crate) fn parse_release(version: &str) -> Option<[u32; 3]> {
+    let numbers = version.split(['.', '-', ',']).map_while(|it| it.parse().ok());
+    numbers.collect::<Vec<u32>>().first_chunk().copied()
+}
+
 /// True for a release that takes the protocol version in an election greeting for a server id.
 fn is_before_3_4_6(version: &str) -> bool {
-    let numbers = version.split(['.', '-', ',']).map_while(|it| it.parse().ok());
-    let numbers: Vec<u32> = numbers.collect();
-    numbers.first_chunk::<3>().is_some_and(|release| *release < [3, 4, 6])
+    parse_release(version).is_some_and(|release| release < [3, 4, 6])
 }
 
 /// The versions, the quorum and the trees of the members.

@@ -87,6 +87,7 @@ impl<'a> Change<'a> {
         }
 
         self.check_preconditions().await?;
+        self.check_versions(member).await?;
         match via_observer {
             true => self.join_via_observer(member).await?,
             false => self.join(member).await?,
@@ -236,6 +237,27 @@ impl<'a> Change<'a> {
         let version = self.config.version;
         let voters = list(&rules::voters(&self.config));
         self.step(format!("configuration version {version:x}: voters {voters}"));
+        Ok(())
+    }
+
+    /// Refuses the first line with a secure port, unless every member is known to parse it.
+    async fn check_versions(&mut self, joiner: &Member) -> CommandResult {
+        let has_secure_port = |member: &Member| member.secure_client_address().is_some();
+        if !has_secure_port(joiner) || self.config.members.iter().any(has_secure_port) {
+            return Ok(());
+        }
+
+        for report in self.admin.surveyor.survey(&self.config, &self.config.members).await {
+            let cause = match &report.state.version {
+                Some(version) if rules::parses_secure_port(version) => continue,
+                Some(version) => format!("server {} runs {version}", report.id),
+                None => format!("{}, so its version is unknown", report.describe()),
+            };
+            return Err(CommandError::new(format!(
+                "refused, because a member before ZooKeeper 3.10 or Rookeeper 0.2.0 cannot parse \
+                 a secure port in a server line: {cause}; use secureClientPort instead"
+            )));
+        }
         Ok(())
     }
 

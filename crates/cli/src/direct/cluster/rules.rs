@@ -5,6 +5,8 @@ use std::net::IpAddr;
 
 use rookeeper_client::{EnsembleConfig, Member, PeerAddress};
 
+use crate::ensemble_check::parse_release;
+
 /// A set of server ids.
 pub(super) type Ids = BTreeSet<i64>;
 
@@ -19,6 +21,14 @@ pub(super) fn quorum_size(voters: &Ids) -> usize {
 /// Returns how many more of `voters` may fail, or `None` if those in `up` are no quorum.
 pub(super) fn spare_voters(voters: &Ids, up: &Ids) -> Option<usize> {
     voters.intersection(up).count().checked_sub(quorum_size(voters))
+}
+
+/// True if a server of this version can parse a server line with a secure port.
+pub(super) fn parses_secure_port(version: &str) -> bool {
+    match version.split_once("rookeeper.") {
+        Some((_, own)) => parse_release(own) >= Some([0, 2, 0]),
+        None => parse_release(version) >= Some([3, 10, 0]),
+    }
 }
 
 /// True if two lines name the same addresses. Servers print IP addresses in their own form, and
@@ -50,6 +60,19 @@ pub(super) fn has_member(config: &EnsembleConfig, member: &Member) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_recent_releases_parse_a_secure_port() {
+        for (version, expected) in [
+            ("3.9.6-a355171b, built on 2026-02-11 20:18 UTC", false),
+            ("3.10.0-a355171b", true),
+            ("3.9.7-rookeeper.0.1.2-f81ea900", false),
+            ("3.9.7-rookeeper.0.2.0-fc5c03d6", true),
+            ("unknown", false),
+        ] {
+            assert_eq!(parses_secure_port(version), expected, "{version}");
+        }
+    }
 
     #[test]
     fn only_voters_that_are_up_count_for_the_quorum() {

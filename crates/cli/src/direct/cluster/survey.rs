@@ -20,6 +20,8 @@ pub(super) struct State {
     pub(super) is_looking: bool,
     /// The last transaction that the member had applied.
     pub(super) zxid: Option<Zxid>,
+    /// The version that the member reports while it serves.
+    pub(super) version: Option<String>,
     /// The low byte of the server's id, if it granted a session.
     id_byte: Option<u8>,
 }
@@ -209,13 +211,15 @@ impl Surveyor {
     async fn query(&self, address: &Server, config: &EnsembleConfig) -> State {
         let failed = |mode, cause: &str| State::failed(mode, format!("{address}: {cause}"));
         let looking = |cause: &str| State { is_looking: true, ..failed(Mode::NotServing, cause) };
-        match self.inspector.srvr(address).await.map(|srvr| srvr.mode) {
-            Ok(mode) if mode.is_member() => match self.check_synced(address, config).await {
-                Ok(state) => State { mode, ..state },
-                Err(cause) => failed(Mode::NotServing, &cause.to_string()),
-            },
-            Ok(Mode::Standalone) => failed(Mode::NotServing, "it runs standalone"),
-            Ok(Mode::Unknown) => failed(Mode::Down, "the response is not ZooKeeper's"),
+        match self.inspector.srvr(address).await.map(|srvr| (srvr.mode, srvr.version)) {
+            Ok((mode, version)) if mode.is_member() => {
+                match self.check_synced(address, config).await {
+                    Ok(state) => State { mode, version, ..state },
+                    Err(cause) => failed(Mode::NotServing, &cause.to_string()),
+                }
+            }
+            Ok((Mode::Standalone, _)) => failed(Mode::NotServing, "it runs standalone"),
+            Ok((Mode::Unknown, _)) => failed(Mode::Down, "the response is not ZooKeeper's"),
             Ok(_) => looking("it has no quorum"),
             Err(WordError::Unreachable(cause)) => failed(Mode::Down, &cause),
             Err(error @ WordError::NotServing) => looking(&error.to_string()),
