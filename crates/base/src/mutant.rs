@@ -181,6 +181,9 @@ mutants! {
     CloneReplacesMember "a second server with a member's id takes over that member's election connections"
     DivergedTreeKept "a learner whose tree differs from the leader's at the same zxid serves that tree"
     DivergedFilesRemoved "a learner whose tree differed from the leader's does not keep its files"
+    DiffUnchecked "a learner logs a DIFF that does not fit its tree"
+    ForkIgnored "equal zxids count as equal history after empty members have elected a leader"
+    UnknownEpochIsLost "a leader reports that it lacks an epoch of which it knows nothing"
 
     // Local sessions, read-only mode and online restore.
     LocalSessionsStay "a local session never expires"

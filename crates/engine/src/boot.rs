@@ -1,6 +1,6 @@
 //! The start of a server: from its files to an [`Engine`] and a [`DiskWorker`].
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use base::{Epoch, Now, Prng, Zxid};
@@ -108,6 +108,11 @@ fn recover_or_start_empty(
         Ok(recovered) => return Ok((recovered, None)),
         Err(Error::Refused(finding)) if is_dispensable(settings) && finding.case.is_loss() => {
             finding
+        }
+        // No leader can be elected without this member, so it must vote with what it has.
+        Err(Error::Refused(finding)) if finding.case == Case::UnsyncedMember => {
+            let options = RecoveryOptions { accepts_live_copy: true, ..settings.recovery };
+            return Ok((directory.recover(&options, progress)?, None));
         }
         Err(error) => return Err(error),
     };
@@ -263,8 +268,8 @@ fn take_history(
     let mut history = History::recovered(tail.base, entries, Zxid::ZERO, retention);
 
     let ends = directory.read_epoch_ends()?.into_iter().chain(tail.epoch_ends);
-    for end in BTreeSet::from_iter(ends).range(..tail.base) {
-        history.record_epoch_end(*end);
+    for (end, next) in BTreeMap::from_iter(ends).range(..tail.base) {
+        history.record_epoch_end(*end, *next);
     }
     Ok(history)
 }

@@ -1,7 +1,7 @@
 //! Reads and changes the stored identity of a member's ensemble (C-150).
 
 use base::{Epoch, Zxid};
-use node::zab::{EnsembleId, Epochs, Evidence, Identity, StoredIdentity};
+use node::zab::{EnsembleId, Epochs, Evidence, Fork, Identity, StoredIdentity};
 use storage::{DataDirectory, Error, Remains};
 
 /// The identity that the member's data has. A damaged file counts as none, because a member without
@@ -55,6 +55,6 @@ pub fn set_ensemble_id(directory: &DataDirectory, id: EnsembleId) -> Result<(), 
 
     let identity = Identity { id, is_committed: true, is_clone: true };
     // The server records its real epoch when it next accepts one.
-    let stored = StoredIdentity { identity, epoch: Epoch::MAX };
+    let stored = StoredIdentity { identity, epoch: Epoch::MAX, fork: Fork::default() };
     directory.save_ensemble_file(Some(&stored.to_string()))
 }

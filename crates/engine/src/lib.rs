@@ -43,5 +43,5 @@ pub use identity::{read_identity, set_ensemble_id};
 pub use inbox::{Inbox, Message};
 pub use links::{Attempt, LinkTable};
 pub use remedy::{explain_obstacle, quarantine_notice};
-pub use shared::{KeptHistory, Shared};
+pub use shared::Shared;
 pub use turn::{Engine, Shell};

@@ -3,11 +3,10 @@
 use std::io::Read;
 use std::sync::Arc;
 
-use base::Zxid;
 use node::{Backpressure, LogPosition, Replica, WatchLock};
 use parking_lot::{Mutex, RwLock};
 use storage::{
-    DataDirectory, Error, FrozenTree, SnapshotOptions, SnapshotSource, StagingArea,
+    DataDirectory, Error, FrozenTree, ReplacedFiles, SnapshotOptions, SnapshotSource, StagingArea,
     receive_snapshot,
 };
 use tree::{NodeView, Tree, View, Watches};
@@ -27,18 +26,9 @@ pub struct Shared {
     /// Received snapshots, for the disk worker to use or discard.
     pub staging: Mutex<StagingArea<LogPosition>>,
     /// The history that the server has given up, for as long as its files exist.
-    pub kept_history: Mutex<Option<KeptHistory>>,
+    pub kept_history: Mutex<Option<ReplacedFiles>>,
     pub(crate) snapshot_options: SnapshotOptions,
     pub(crate) tree_options: tree::Options,
-}
-
-/// The `replaced.*` files of a running server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KeptHistory {
-    /// When the newest were set aside, in milliseconds since 1970, if that is known.
-    pub kept_ms: Option<i64>,
-    /// Set if this run has found that the leader lacks the writes after this zxid.
-    pub lost_after: Option<Zxid>,
 }
 
 impl Shared {

@@ -63,7 +63,7 @@ pub use replica::{Replica, SharedWatches, WatchLock};
 pub use replication::{
     DigestReport, DigestStatus, DiskEvent, DiskOp, DurableState, Effect, Entry, ForwardedRequest,
     LeaderStats, LocalSessions, PeerInput, PeerMessage, QuorumSettings, Reload, RestoreOutcome,
-    ServerMode, decode_notification, encode_notification,
+    ServerMode, decode_notification, encode_notification, lists_secure_port,
 };
 pub use server_core::{Context, Input, ServerCore};
 pub use settings::{

@@ -98,6 +98,9 @@ cases! {
         "the snapshot is truncated"; "an older one was loaded and the log replayed"
     SnapshotDamaged "snapshot-damaged" Warn
         "the snapshot is damaged"; "an older one was loaded and the log replayed"
+    SnapshotUnreadable "snapshot-unreadable" Warn
+        "the snapshot cannot be read";
+        "the other files hold everything; correct its owner and mode, or check the disk and remove it"
     SnapshotBeyondLog "snapshot-beyond-log" Refuse
         "an unreadable snapshot holds transactions that the log does not";
         "restore that snapshot or the missing log from a backup or from another server; \
@@ -115,10 +118,10 @@ cases! {
 
     // Log file headers (C-015).
     LogHeaderShort "log-header-short" Warn
-        "the newest log file is shorter than its header: nothing in it was ever acknowledged";
+        "the newest log file is shorter than its header: nothing in it was ever fsynced";
         "it was removed"
     LogBlank "log-blank" Warn
-        "the newest log file holds nothing but zeros: nothing in it was ever acknowledged";
+        "the newest log file holds nothing but zeros: nothing in it was ever fsynced";
         "it was removed"
     LogHeaderLost "log-header-lost" Refuse
         "a log file that is not the newest has no header"; "restore it from a backup"
@@ -142,6 +145,14 @@ cases! {
     LiveCopy "live-copy" Warn
         "these files are a copy, and its log ends before the last transaction of the original";
         "the server starts without the later transactions; for an exact copy, use `rookeeper backup` or stop the server first"
+
+    UnsyncedLost "unsynced-lost" Warn
+        "this log was written with forceSync=no, and has not reached the disk";
+        "it was removed, and the server starts without the last writes"
+    UnsyncedMember "unsynced-member" Refuse
+        "this member's log was written with forceSync=no, and has not reached the disk";
+        "start the other members; if none has the last writes, give them up with \
+         `rookeeper recover accept-restored zoo.cfg`"
 
     LogAbsent "log-absent" Refuse
         "the newest transaction log file is missing";

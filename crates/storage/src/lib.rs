@@ -28,7 +28,7 @@
 //! - `directory/`: [`DataDirectory`], where a server's operations start; its lock and its markers.
 //! - `recovery/`: loads the newest usable snapshot and replays the log.
 //! - `policy`, `purge`, `retention`: when a snapshot is due, and which old files are removed.
-//! - `staging`: stages a leader's snapshot, and installs it.
+//! - `staging`, `old_files`: stage a leader's snapshot, install it, and keep what it replaces.
 //! - `epochs`: the `acceptedEpoch` and `currentEpoch` files.
 //! - `layout`: the paths of the snapshot directory and the log directory.
 //! - `snapshot/`: reads and writes snapshots, without blocking writes to the tree.
@@ -48,6 +48,7 @@ mod finding;
 mod history;
 mod layout;
 mod log;
+mod old_files;
 mod own_files;
 mod placement;
 mod policy;
@@ -80,6 +81,7 @@ pub use log::{
     LogCursor, LogEnd, LogEntryBytes, LogOptions, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
     frame_entry, truncate_log,
 };
+pub use old_files::OldFiles;
 pub use own_files::FileCheck;
 pub use policy::SnapshotPolicy;
 pub use purge::{purge, purge_keeping};
@@ -93,7 +95,7 @@ pub use snapshot::{
     load_snapshot, load_snapshot_within, receive_snapshot, send_snapshot, valid_snapshots,
     verify_snapshot_stream, write_snapshot,
 };
-pub use staging::{OldFiles, StagedSnapshot, StagingArea};
+pub use staging::{StagedSnapshot, StagingArea};
 pub use writers::{
     Attribution, WRITERS_BYTES_MAX, Writer, WriterEnd, Writers, WritersError, WritersFile,
     read_writers,

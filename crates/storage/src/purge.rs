@@ -6,9 +6,10 @@ use crate::disk::{Disk, WithHistory};
 use crate::error::Error;
 use crate::layout::Layout;
 use crate::log::{list_logs, parse_tail_name};
+use crate::old_files::remove_if_exists;
 use crate::retention::{HistoryRetention, count_logs_before};
 use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};
-use crate::staging::{names, remove_if_exists};
+use crate::staging::names;
 
 /// Removes the files that are not needed to recover from any of the `retain` newest valid
 /// snapshots: older snapshots and truncated tails, and the logs before the one that covers the oldest

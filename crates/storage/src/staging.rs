@@ -12,7 +12,8 @@
 //! `replaced.*`. L and S are the newest old log and snapshot. If recovery finds newer ones, a Java
 //! server has run on the old files since and has reported their content to its peers. The old files
 //! then win, and the staged ones are dropped. Z is the last staged zxid, for the watermark. A last
-//! word `history` keeps the removed files as `history.*`; earlier releases ignore it.
+//! word, which earlier releases ignore, says more about the old files: `history`, `routine-N` or
+//! `lost-ZXID`.
 //!
 //! While `taken.epoch` exists, installation is idempotent, and recovery completes it before it
 //! reads anything else. Java ignores all of these names.
@@ -29,9 +30,10 @@ use crate::disk::{Access, Disk, DiskFile};
 use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::exclusive::Exclusive;
-use crate::file_name::{FileName, HISTORY_PREFIX};
+use crate::file_name::FileName;
 use crate::layout::Layout;
 use crate::log::{NewestSnapshot, Watermark, assert_appendable, header_after};
+use crate::old_files::{OldFiles, mark_loss, remove_if_exists};
 use crate::placement::Placement;
 use crate::snapshot::{
     SnapshotFile, SnapshotOptions, SnapshotSource, Unthrottled, write_snapshot_with_prefix,
@@ -55,63 +57,6 @@ fn staged_prefix(number: u64) -> String {
 pub(crate) const JOURNAL: &str = "taken.epoch";
 const JOURNAL_TMP: &str = "taken.epoch.tmp";
 const JOURNAL_BYTES_MAX: usize = 256;
-
-/// The name prefix of old files that are kept after a leader's snapshot has replaced them.
-pub(crate) const REPLACED_PREFIX: &str = "replaced.";
-
-/// What happens to the files that an installed snapshot replaces.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum OldFiles {
-    /// They are removed.
-    #[default]
-    Removed,
-    /// They are kept for inspection, because they are corrupt or hold transactions that no other
-    /// server has.
-    Kept,
-    /// They are kept as `history.*` until a purge. They must end before the snapshot.
-    History,
-}
-
-impl OldFiles {
-    const fn as_str(self) -> &'static str {
-        match self {
-            OldFiles::Removed | OldFiles::History => "removed",
-            OldFiles::Kept => "kept",
-        }
-    }
-
-    fn parse(word: &str) -> Option<OldFiles> {
-        [OldFiles::Removed, OldFiles::Kept].into_iter().find(|old| old.as_str() == word)
-    }
-
-    /// Removes the file `name`, or renames it. `names` lists all files in `dir`.
-    pub(crate) fn dispose(
-        self,
-        disk: &dyn Disk,
-        dir: &Path,
-        name: &str,
-        names: &[String],
-    ) -> Result<(), Error> {
-        let path = dir.join(name);
-        if self == OldFiles::Removed {
-            return remove_if_exists(disk, &path);
-        }
-
-        let prefix = if self == OldFiles::History { HISTORY_PREFIX } else { REPLACED_PREFIX };
-        let mut kept = format!("{prefix}{name}");
-        let mut number = 1;
-        // Never overwrite a file that was kept earlier.
-        while self == OldFiles::Kept && names.contains(&kept) {
-            number += 1;
-            kept = format!("{REPLACED_PREFIX}{number}.{name}");
-        }
-
-        match disk.rename(&path, &dir.join(kept)) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-            kept => kept.map_err(Error::io("rename", &path)),
-        }
-    }
-}
 
 /// A snapshot that is received but not yet installed, and the log that follows it.
 #[derive(Debug)]
@@ -308,7 +253,7 @@ impl StagedSnapshot {
             word(last_log),
             word(last_snapshot),
             self.last.0,
-            if old == OldFiles::History { " history" } else { "" },
+            old.detail().map(|detail| format!(" {detail}")).unwrap_or_default(),
         );
         assert!(text.len() <= JOURNAL_BYTES_MAX, "journal too long to be read back: {text}");
 
@@ -400,7 +345,7 @@ impl Journal {
             None => None,
         };
         let last = words.next().map(str::parse).transpose().ok()?.map(Zxid);
-        let old = if words.next() == Some("history") { OldFiles::History } else { old };
+        let old = words.next().and_then(OldFiles::parse_detail).unwrap_or(old);
 
         Some(Journal { epoch, number, snapshot, log, old, newest_replaced, last })
     }
@@ -501,6 +446,9 @@ pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Err
     if let Some((log, last)) = journal.log.zip(journal.last) {
         Watermark::at_zxid(log.zxid(), last).save(disk, &layout.log_dir)?;
     }
+    if let OldFiles::LostAfter(after) = journal.old {
+        mark_loss(disk, &layout.snap_dir, after)?;
+    }
 
     EpochFile::Current.write(disk, layout, journal.epoch)?;
     layout.record_newest_log(disk);
@@ -512,14 +460,6 @@ pub(crate) fn finish_install(disk: &dyn Disk, layout: &Layout) -> Result<(), Err
 fn remove_journal(disk: &dyn Disk, layout: &Layout, path: &Path) -> Result<(), Error> {
     disk.remove(path).map_err(Error::io("remove", path))?;
     disk.sync_dir(&layout.snap_dir).map_err(Error::io("sync", &layout.snap_dir))
-}
-
-/// Removes a file, and succeeds if it is already gone.
-pub(crate) fn remove_if_exists(disk: &dyn Disk, path: &Path) -> Result<(), Error> {
-    match disk.remove(path) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed.map_err(Error::io("remove", path)),
-    }
 }
 
 pub(crate) fn names(disk: &dyn Disk, dir: &Path) -> Result<Vec<String>, Error> {

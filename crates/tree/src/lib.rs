@@ -58,6 +58,7 @@ pub use state::quota::Limits as QuotaLimits;
 pub use state::tree::{NodeRef, Tree};
 pub use store::footprint::Footprint;
 pub use txn::apply::{Change, ChangeKind, Outcome, Replayed};
+pub use txn::forecast::DigestForecast;
 pub use txn::keeper::REMOVED_DESCENDANTS_MAX;
 pub use txn::overlay::Overlay;
 pub use txn::prepare::{Rules, TxnContext};

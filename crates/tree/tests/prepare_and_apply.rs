@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use base::{Prng, SessionId, Zxid};
 use tree::{
-    Authenticator, ExtendedTypes, NodeView, Options, Outcome, Overlay, Replayed, Rules, Tree,
-    TxnContext, View,
+    Authenticator, DigestForecast, ExtendedTypes, NodeView, Options, Outcome, Overlay, Replayed,
+    Rules, Tree, TxnContext, View,
 };
 use wire::{
     Acl, CheckVersionRequest, CreateRequest, DeleteRequest, ErrorCode, Limits, LogEntry, OpCode,
@@ -19,6 +19,8 @@ struct Server {
     overlay: Overlay,
     /// Applies the same log without the overlay's hints.
     follower: Tree,
+    /// Follows the log as far as it is prepared.
+    forecast: DigestForecast,
     rules: Rules,
     zxid: Zxid,
     log: Vec<Vec<u8>>,
@@ -32,6 +34,7 @@ impl Server {
         Server {
             overlay: Overlay::new(&tree),
             follower: Tree::new(*tree.options()),
+            forecast: DigestForecast::new(&tree),
             tree,
             rules: Rules { schemes, ..Rules::default() },
             zxid: Zxid::ZERO,
@@ -51,6 +54,9 @@ impl Server {
         };
         let mut entry = vec![];
         self.overlay.prepare(&self.tree, &self.rules, &context, request, &mut entry);
+
+        self.forecast.add(&self.follower, &LogEntry::decode(&entry, Limits::default()).unwrap());
+        assert_eq!(self.forecast.digest(), self.overlay.digest(), "{request:?}");
         self.log.push(entry);
     }
 

@@ -11,6 +11,7 @@
 //! - [`Effect::Looking`]: the server cannot reach a leader until the next [`Effect::Established`].
 //!   Before that, it commits only what it gets by synchronization.
 
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
@@ -20,6 +21,7 @@ use crate::epochs::Epochs;
 use crate::evidence::Evidence;
 use crate::history::{History, LogPosition};
 use crate::identity::{EnsembleId, ForeignServer, IdentityReport, StoredIdentity};
+use crate::overlap::Comparison;
 use crate::packet::{Packet, PingSeq};
 use crate::vote::Notification;
 
@@ -107,6 +109,9 @@ pub enum Input<P> {
     Shutdown,
     /// The tree is corrupt. A learner stops serving, and asks its leader for a snapshot.
     Resync,
+    /// The leader's DIFF does not fit the tree after this zxid, which must not be before the commit
+    /// point. If the other voters back the leader, the learner drops the rest and asks for a snapshot.
+    DiffMismatch(Zxid),
     /// The oracle authorizes this server until this time, on the monotonic clock, or does not. It
     /// has no effect without [`ConfigState::with_oracle`](crate::ConfigState::with_oracle).
     OracleAnswered(Option<i64>),
@@ -155,6 +160,8 @@ pub enum Effect<P> {
         /// The learner's last zxid, if its log may be a prefix of this server's
         /// ([`History::may_have_logged`](crate::History::may_have_logged)).
         since: Option<Zxid>,
+        /// What to compare first, if a snapshot is sent.
+        comparison: Option<Box<Comparison>>,
     },
     /// Sends transactions from the log on disk ([`Packet::committed`]), in order with the other
     /// packets on the link. The caller reports [`Input::TransferSent`], or closes the link if the
@@ -300,8 +307,8 @@ pub enum LeaderLostReason {
     Disconnected,
     /// The leader's epoch is older than this server's `acceptedEpoch`.
     OldEpoch(Epoch),
-    /// TRUNC goes back beyond the retained history, or that has standalone writes. The learner
-    /// reconnects and asks for a snapshot.
+    /// TRUNC goes back beyond the retained history, that has standalone writes, or the DIFF does not
+    /// fit it. The learner reconnects and asks for a snapshot.
     NeedsSnapshot,
     /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
     /// It is quarantined: it neither votes nor follows until an operator intervenes.

@@ -19,8 +19,9 @@ const EPOCH_ENDS_MAX: usize = 256;
 pub struct History<P> {
     /// The zxid before the first retained entry.
     base: Zxid,
-    /// The last transactions of the latest epochs before `base`, as far as they are known, in order.
-    epoch_ends: VecDeque<Zxid>,
+    /// The last transactions of the latest epochs before `base`, in order, each with the epoch of
+    /// the next transaction. The files may not show every end, so a missing epoch proves nothing.
+    epoch_ends: VecDeque<(Zxid, Epoch)>,
     entries: VecDeque<(Zxid, P)>,
     committed: Zxid,
     /// The last zxid in the tree: the commit point, or after a restart the end of the log.
@@ -92,12 +93,13 @@ impl<P: Clone> History<P> {
         }
     }
 
-    /// Records the last transaction of an epoch that is no longer retained. Call this in order.
-    pub fn record_epoch_end(&mut self, end: Zxid) {
+    /// Records the last transaction of an epoch that is no longer retained, and the epoch of the
+    /// `next` one. Call this in order.
+    pub fn record_epoch_end(&mut self, end: Zxid, next: Epoch) {
         if self.epoch_ends.len() == EPOCH_ENDS_MAX {
             self.epoch_ends.pop_front();
         }
-        self.epoch_ends.push_back(end);
+        self.epoch_ends.push_back((end, next));
     }
 
     /// Creates the history of a server without a database. Such a server does not vote until a
@@ -243,7 +245,7 @@ impl<P: Clone> History<P> {
             self.bytes -= size(&txn);
             let previous = core::mem::replace(&mut self.base, first);
             if previous.epoch() < first.epoch() {
-                self.record_epoch_end(previous);
+                self.record_epoch_end(previous, first.epoch());
             }
         }
     }
@@ -371,15 +373,17 @@ impl<P: Clone> History<P> {
         last < self.base && last.epoch() > Epoch::ZERO
     }
 
-    /// The highest zxid up to `last` that is known to be in this history, retained or not.
+    /// The highest zxid up to `last` in this history, retained or not; `None` if that is unknown.
     pub(crate) fn last_shared(&self, last: Zxid) -> Option<Zxid> {
         if let Some(common) = self.last_common(last) {
             return Some(common);
         }
 
         // Zxids have no gaps within an epoch, so its end stands for all of its transactions.
-        let mut ends = self.epoch_ends.iter().copied().chain([self.base]);
-        ends.rfind(|end| end.epoch() <= last.epoch()).map(|end| end.min(last))
+        let mut ends = self.epoch_ends.iter().copied().chain([(self.base, Epoch(u32::MAX))]);
+        let (end, next) = ends.rfind(|(end, _)| end.epoch() <= last.epoch())?;
+        mutant!(UnknownEpochIsLost, let next = Epoch(u32::MAX));
+        (last.epoch() < next).then_some(end.min(last))
     }
 
     /// The last zxid that this log shares with one that ends at `last`; `None` if that is before
@@ -450,6 +454,17 @@ mod tests {
         let shared = [at(1, 9), at(2, 3), at(2, 9), at(3, 1), at(4, 1)];
         let expected = [None, Some(at(2, 3)), Some(at(2, 6)), Some(at(2, 6)), Some(at(4, 1))];
         assert_eq!(shared.map(|last| history.last_shared(last)), expected);
+    }
+
+    #[test]
+    fn an_epoch_without_a_recorded_end_is_unknown() {
+        let at = |epoch: i64, counter: i64| Zxid(epoch << 32 | counter);
+        let mut history: History<()> =
+            History::recovered(at(5, 1), [], Zxid::ZERO, Retention { count: 0, bytes: 0 });
+        history.record_epoch_end(at(1, 7), Epoch(3));
+
+        let shared = [at(2, 1), at(3, 1), at(4, 1)].map(|last| history.last_shared(last));
+        assert_eq!(shared, [Some(at(1, 7)), None, None]);
     }
 
     #[test]

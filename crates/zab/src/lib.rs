@@ -67,10 +67,10 @@ pub use epochs::Epochs;
 pub use evidence::Evidence;
 pub use history::{History, LogPosition, Retention};
 pub use identity::{
-    EnsembleId, ForeignServer, Identity, IdentityError, IdentityReport, StoredIdentity,
+    EnsembleId, ForeignServer, Fork, Identity, IdentityError, IdentityReport, StoredIdentity,
 };
 pub use leader::{LearnerStatus, TransferError};
-pub use overlap::Overlap;
+pub use overlap::{Comparison, Overlap};
 pub use packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
 pub use peer::{Obstacle, Peer, Repair};
 pub use quorum::{Quorum, WeightedVoter};

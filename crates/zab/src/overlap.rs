@@ -4,9 +4,13 @@
 //! No file shows which transactions were acknowledged, so only their number tells the proposals
 //! that an election has interrupted from writes that a quorum has lost.
 
+use alloc::sync::Arc;
+
 use base::Zxid;
 
 use crate::history::History;
+use crate::identity::IdentityReport;
+use crate::packet::{Packet, TreeDigest};
 
 /// A learner's history, compared with its leader's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -17,8 +21,29 @@ pub enum Overlap {
     InFlightAfter(Zxid),
     /// The leader lacks what follows this zxid, which is committed or more than can be in flight.
     LostAfter(Zxid),
+    /// The leader has told nothing, and nothing suggests that it lacks any of it.
+    Unreported,
     /// The histories may differ anywhere.
     Unknown,
+}
+
+/// A learner's digest, which the leader's caller looks up in the log on disk before it sends a
+/// snapshot. Unlike a zxid, a digest also shows an epoch that was used twice unnoticed.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Comparison {
+    /// The learner's tree after its last transaction.
+    pub tree: TreeDigest,
+    /// The leader's report, as it must be if its log has another digest there.
+    pub(crate) report: IdentityReport,
+}
+
+impl Comparison {
+    /// The packet that tells the learner the result.
+    #[must_use]
+    pub fn verdict<P>(&self, is_equal: bool) -> Packet<P> {
+        let shared = if is_equal { Some(self.tree.zxid) } else { self.report.shared };
+        Packet::Identity(Arc::new(IdentityReport { shared, ..self.report.clone() }))
+    }
 }
 
 impl Overlap {
@@ -34,6 +59,9 @@ impl Overlap {
             last.0.abs_diff(shared.0)
         } else if own.last_common(shared) == Some(shared) {
             own.after(shared).count() as u64
+        } else if shared > Zxid::ZERO && last.counter() > in_flight_max {
+            // The tail has at least the transactions of its last epoch.
+            last.counter().into()
         } else {
             return Overlap::Unknown;
         };

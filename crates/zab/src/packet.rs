@@ -51,8 +51,7 @@ pub struct LearnerInfo {
     pub supports_failover: bool,
     /// `None` if the learner knows no ensemble ids.
     pub identity: Option<Arc<IdentityReport>>,
-    /// Set by the learner's caller, until its tree has once been equal to a leader's, and for a
-    /// leader with another id.
+    /// Set by the learner's caller, if it has a tree that the leader may be able to compare.
     pub tree: Option<TreeDigest>,
     /// Set by the leader's caller: how that tree compares with the leader's history.
     pub check: TreeCheck,

@@ -45,7 +45,7 @@ impl DiskWorker {
 
         // An operator may have removed the `replaced.*` files since.
         if self.shared.kept_history.lock().is_some() {
-            self.find_kept_history();
+            self.update_kept_history();
         }
         self.repair_files(host)
     }

@@ -4,14 +4,15 @@
 //! |---|---|---|
 //! | nothing | none | |
 //! | a tail that may have been in flight | that tail, as `truncated.*` | a purge |
-//! | more, or it is unknown what | all files, as `replaced.*`, with a warning | an operator removes it |
+//! | more | all files, as `replaced.*`, with an alarm | an operator removes it |
+//! | unknown, with a reason for doubt | all files, as `replaced.*` | an operator removes it |
+//! | unknown | all files, as `replaced.routine-N.*` | it is neither the oldest nor the newest |
 
 use base::{Epoch, Zxid};
 use node::zab::Overlap;
 use storage::{Error, OldFiles, StagedSnapshot};
 
 use super::DiskWorker;
-use crate::shared::KeptHistory;
 
 impl DiskWorker {
     /// Saves the log after `after`, and returns the file. A routine tail must not keep a member
@@ -38,56 +39,60 @@ impl DiskWorker {
             tracing::info!(%to, saved, "the leader's snapshot replaces uncommitted transactions");
         }
 
-        let old_files = self.choose_old_files(overlap, staged.zxid());
+        let old_files = self.choose_old_files(overlap, staged.zxid())?;
         staged.install(epoch.into(), old_files)?;
         self.is_damaged = false;
 
-        if old_files == OldFiles::Kept {
-            self.report_kept(overlap);
-        }
+        self.log_kept(old_files);
+        self.update_kept_history();
         Ok(())
     }
 
     /// What becomes of the current files, when a snapshot at this zxid replaces them.
-    fn choose_old_files(&self, overlap: Overlap, snapshot: Zxid) -> OldFiles {
+    fn choose_old_files(&self, overlap: Overlap, snapshot: Zxid) -> Result<OldFiles, Error> {
         let is_earlier_state = Zxid::ZERO < self.durable && self.durable < snapshot;
         let keeps_history = self.recovery.purge_history.is_some() && is_earlier_state;
 
-        match overlap {
+        Ok(match overlap {
             // The files may be the last copy of acknowledged writes.
-            Overlap::LostAfter(_) | Overlap::Unknown => OldFiles::Kept,
+            Overlap::LostAfter(after) => OldFiles::LostAfter(after),
+            Overlap::Unknown => OldFiles::Kept,
+            Overlap::Unreported => self.shared.directory.next_routine_copy()?,
             Overlap::Contained | Overlap::InFlightAfter(_) if keeps_history => OldFiles::History,
             Overlap::Contained | Overlap::InFlightAfter(_) => OldFiles::Removed,
-        }
+        })
     }
 
-    fn report_kept(&self, overlap: Overlap) {
-        self.find_kept_history();
-
+    fn log_kept(&self, old_files: OldFiles) {
         let last = self.durable;
-        if let Overlap::LostAfter(after) = overlap {
-            tracing::error!(
+        match old_files {
+            OldFiles::LostAfter(after) => tracing::error!(
                 %after, %last,
                 "gave up transactions that the leader lacks, and that may have been acknowledged; \
                  the old files are kept as `replaced.*`"
-            );
-            if let Some(kept) = &mut *self.shared.kept_history.lock() {
-                kept.lost_after = Some(after);
-            }
-        } else if last > Zxid::ZERO {
-            tracing::warn!(
+            ),
+            OldFiles::Kept | OldFiles::Routine(_) if last > Zxid::ZERO => tracing::warn!(
                 %last,
                 "gave up data that is not known to be part of the new history; the old files are \
                  kept as `replaced.*`"
-            );
+            ),
+            OldFiles::Kept | OldFiles::Routine(_) | OldFiles::History | OldFiles::Removed => {}
         }
     }
 
-    /// Looks for `replaced.*` files, which `status` names for as long as they exist.
-    pub(super) fn find_kept_history(&self) {
-        let found = self.shared.directory.find_replaced();
-        let mut kept = self.shared.kept_history.lock();
-        let lost_after = kept.and_then(|kept| kept.lost_after);
-        *kept = found.map(|files| KeptHistory { kept_ms: files.kept_ms, lost_after });
+    /// Purges the `replaced.*` files that need not stay, and records the others for `status`.
+    pub(super) fn update_kept_history(&self) {
+        let directory = &self.shared.directory;
+        let purged = directory.purge_replaced(&mut |path| {
+            tracing::info!(path = %path.display(), "purged replaced file");
+        });
+        if let Err(error) = purged {
+            tracing::warn!(%error, "failed to purge replaced files; they remain");
+        }
+
+        // A directory that cannot be listed must not end an alarm.
+        if let Ok(found) = directory.find_replaced() {
+            *self.shared.kept_history.lock() = found;
+        }
     }
 }

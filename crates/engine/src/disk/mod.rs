@@ -162,7 +162,7 @@ impl DiskWorker {
 
         worker.record_newest_snapshot();
         worker.shared.directory.adopt_files();
-        worker.find_kept_history();
+        worker.update_kept_history();
 
         // A leader may yet truncate a member's log, so its tree must not get into a snapshot before
         // it has joined an epoch (ZOOKEEPER-1549).

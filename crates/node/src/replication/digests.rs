@@ -9,7 +9,8 @@
 //! - If a quorum has one other tree, the leader hands over to it, and is then such a learner.
 //! - Otherwise each server keeps its tree. Java servers never report, so they count for no tree.
 //!
-//! A freshly restored tree has served no client, so it yields to any leader's at once.
+//! A freshly restored tree has served no client, so it yields to any leader's at once. So does, once
+//! per start, a tree that the DIFF of an established leader does not fit (`member/diff_check.rs`).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem::discriminant;
@@ -59,6 +60,8 @@ pub(crate) struct DigestMonitor {
     /// is fuzzy, so digests differ until the transactions that follow it have been applied.
     is_catching_up: bool,
     resync: Resync,
+    /// The resync in place of a DIFF. It counts apart, because it may bring a wrong leader's tree.
+    diff_resync: Resync,
     next_request_ms: i64,
     /// True once the tree has matched a leader's digest, or has come from a leader.
     has_matched: bool,
@@ -96,13 +99,31 @@ impl DigestMonitor {
     }
 
     pub(crate) fn handle_snapshot_installed(&mut self) {
+        self.offset = 0;
         self.is_catching_up = true;
         self.has_matched = true;
         self.has_diverged = false;
 
-        if self.resync == Resync::AwaitingSnapshot {
-            self.resync = Resync::Used;
+        self.end_resyncs(Resync::Used);
+    }
+
+    fn end_resyncs(&mut self, outcome: Resync) {
+        for resync in [&mut self.resync, &mut self.diff_resync] {
+            if *resync == Resync::AwaitingSnapshot {
+                *resync = outcome;
+            }
         }
+    }
+
+    /// False once a snapshot has replaced a rejected DIFF. Java logs some wrong digests, and each
+    /// rejection costs a copy of the files.
+    pub(crate) fn may_reject_diff(&self) -> bool {
+        mutant!(DiffUnchecked, return false);
+        self.diff_resync != Resync::Used
+    }
+
+    pub(crate) fn handle_diff_rejected(&mut self) {
+        self.diff_resync = Resync::AwaitingSnapshot;
     }
 
     /// Earlier comparisons may have been with another leader's tree.
@@ -111,10 +132,8 @@ impl DigestMonitor {
         self.status = DigestStatus::Unknown;
         self.reported = DigestStatus::Unknown;
 
-        if self.resync == Resync::AwaitingSnapshot {
-            // The leader changed first, and the learner has joined the next one with its old tree.
-            self.resync = Resync::Unused;
-        }
+        // If the leader has changed first, the learner has joined the next one with its old tree.
+        self.end_resyncs(Resync::Unused);
     }
 
     pub(crate) fn report(&self) -> DigestReport {
@@ -147,6 +166,11 @@ impl DigestMonitor {
         is_wanted
     }
 
+    /// True if the last comparison was a mismatch, also one during the synchronization.
+    pub(crate) fn is_disputing(&self) -> bool {
+        self.offset != 0
+    }
+
     /// True once the tree has been equal to a leader's.
     pub(crate) fn has_matched(&self) -> bool {
         self.has_matched
@@ -175,7 +199,7 @@ impl DigestMonitor {
 
     /// True if the next snapshot replaces a tree that was found to differ.
     pub(crate) fn is_resyncing(&self) -> bool {
-        self.resync == Resync::AwaitingSnapshot || self.has_diverged
+        [self.resync, self.diff_resync].contains(&Resync::AwaitingSnapshot) || self.has_diverged
     }
 }
 

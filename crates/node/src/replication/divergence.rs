@@ -2,8 +2,8 @@
 //!
 //! ZAB assumes that equal zxids mean equal history. That fails if members were restored from
 //! different backups, or if an epoch was used twice after a quorum lost its data. So a learner
-//! reports its tree's digest, until that has once matched. One that has diverged gets a snapshot
-//! before it joins the epoch, if the [rules](super::digests) already allow that.
+//! reports its tree's digest. One that has diverged gets a snapshot before it joins the epoch,
+//! if the [rules](super::digests) already allow that.
 
 use base::{Zxid, mutant};
 use tree::Tree;

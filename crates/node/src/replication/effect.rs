@@ -7,8 +7,8 @@ use base::{Epoch, ServerId, Zxid};
 use tree::{Tree, View};
 use wire::ElectionNotification;
 use zab::{
-    ElectionCause, EnsembleId, ForeignServer, LogPosition, Membership, Notification, Overlap,
-    PeerFault, QuorumConfig, StoredIdentity,
+    Comparison, ElectionCause, EnsembleId, ForeignServer, LogPosition, Membership, Notification,
+    Overlap, PeerFault, QuorumConfig, StoredIdentity,
 };
 
 use super::message::{Entry, PeerMessage};
@@ -101,6 +101,8 @@ pub enum Effect {
         to: ServerId,
         /// The learner's last zxid, if its log may be a prefix of this server's.
         since: Option<Zxid>,
+        /// What to compare first, if a snapshot is sent.
+        comparison: Option<Box<Comparison>>,
         /// True if `view` ends in the current epoch. Only then can the learner apply a DIFF as it
         /// arrives, instead of holding all of it.
         is_in_epoch: bool,
@@ -141,6 +143,8 @@ pub enum Effect {
     },
     /// For the log: a server belongs to another ensemble.
     ForeignServer(ForeignServer),
+    /// For the log: the leader's DIFF does not fit the tree at this zxid, so a snapshot follows.
+    DiffRejected(Zxid),
     /// Reports the outcome of [`Input::Restore`](crate::Input::Restore).
     RestoreEnded(RestoreOutcome),
     /// Frees a tree that is no longer needed, off the request path.

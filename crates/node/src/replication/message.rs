@@ -11,8 +11,8 @@ use base::{Capabilities, Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
     DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, LEARNER_DATA, LearnerData,
-    LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, PacketKind, QuorumPacket, Reader,
-    Record, SessionTouch,
+    LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, LogEntry, PacketKind, QuorumPacket,
+    Reader, Record, SessionTouch, Txn,
 };
 use zab::{
     IdentityReport, Membership, Notification, Packet, QuorumConfig, State, TreeCheck, TreeDigest,
@@ -284,6 +284,16 @@ fn split_successor<'a>(packet: &QuorumPacket<'a>) -> Result<(ServerId, &'a [u8])
 /// Parses a configuration from another server. Old servers send none.
 pub(crate) fn parse_config(text: &[u8]) -> Option<Arc<QuorumConfig>> {
     QuorumConfig::parse(core::str::from_utf8(text).ok()?).ok().map(Arc::new)
+}
+
+/// True for a logged reconfig with a secure port in a server line. ZooKeeper 3.9 cannot parse it,
+/// and fails every DIFF that has it, even if a later change has undone it.
+#[must_use]
+pub fn lists_secure_port(entry: &[u8]) -> bool {
+    let entry = LogEntry::decode(entry, Limits::default());
+    let Ok(LogEntry { txn: Txn::Reconfig(set), .. }) = entry else { return false };
+
+    set.data.and_then(parse_config).is_some_and(|config| config.has_secure_port())
 }
 
 /// The input that precedes a notification's own.

@@ -41,7 +41,9 @@ pub use self::forwarded::ForwardedRequest;
 pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
 pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
 pub(crate) use self::member::{QuorumMember, SessionMessage};
-pub use self::message::{Entry, PeerMessage, decode_notification, encode_notification};
+pub use self::message::{
+    Entry, PeerMessage, decode_notification, encode_notification, lists_secure_port,
+};
 pub(crate) use self::role::Role;
 pub use self::settings::{DurableState, LocalSessions, QuorumSettings};
 pub(crate) use self::standalone::Standalone;

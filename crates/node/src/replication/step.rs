@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 
 use base::{Epoch, ServerId, Zxid};
 use wire::{LeaseId, LeaseReply};
-use zab::{ElectionCause, LogPosition, PingSeq};
+use zab::{Comparison, ElectionCause, LogPosition, PingSeq};
 
 /// Work that must run in order with the commits.
 pub(crate) enum ApplyStep {
@@ -20,9 +20,8 @@ pub(crate) enum ApplyStep {
 }
 
 /// A step of synchronization that reads or replaces a member's whole tree.
-#[derive(Clone, Copy)]
 pub(crate) enum TreeStep {
-    SendSnapshot(ServerId, Option<Zxid>),
+    SendSnapshot(ServerId, Option<Zxid>, Option<Box<Comparison>>),
     Truncate(LogPosition),
     ReceiveSnapshot(LogPosition),
     SaveCurrentEpoch(Epoch),

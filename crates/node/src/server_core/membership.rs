@@ -98,7 +98,7 @@ impl ServerCore {
     }
 
     pub(super) fn run_tree_step(&mut self, cx: &mut ApplyContext<'_, '_>, step: TreeStep) {
-        if self.is_holding_clients() && replaces_tree(step, &cx.replica.tree) {
+        if self.is_holding_clients() && replaces_tree(&step, &cx.replica.tree) {
             // The events and the outcomes of writes in between cannot be known.
             self.disconnect_clients(&mut cx.shared());
         }
@@ -211,7 +211,7 @@ impl ServerCore {
 }
 
 /// True if the step begins to replace the tree, instead of applying transactions to it.
-fn replaces_tree(step: TreeStep, tree: &Tree) -> bool {
+fn replaces_tree(step: &TreeStep, tree: &Tree) -> bool {
     mutant!(ClientsOutliveSnapshot, return false);
     matches!(step, TreeStep::ReceiveSnapshot(_))
         || matches!(step, TreeStep::Truncate(to) if tree.last_zxid() > to.zxid)

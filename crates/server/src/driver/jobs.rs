@@ -5,6 +5,7 @@ use std::thread;
 
 use base::{ServerId, Zxid};
 use engine::{Attempt, LiveSnapshot, Shared};
+use node::zab::Comparison;
 use tokio::sync::mpsc::{self, error::TrySendError};
 use tree::View;
 
@@ -24,6 +25,7 @@ pub(crate) enum BackgroundJob {
         to: Option<SyncWriter>,
         /// The learner's last zxid, if a DIFF from the log may be possible.
         since: Option<Zxid>,
+        comparison: Option<Box<Comparison>>,
         is_in_epoch: bool,
         view: View,
     },

@@ -141,10 +141,16 @@ impl PeerLinks {
             }
             Effect::Disconnect(peer, fault) => self.disconnect(peer, fault),
             Effect::Send(to, message) => self.send(to, &message),
-            Effect::SendSnapshot { to, since, is_in_epoch, view } => {
+            Effect::SendSnapshot { to, since, comparison, is_in_epoch, view } => {
                 // The job is queued even without a link, because it must end the view.
                 let to = self.link_to(to).map(|link| link.begin_sync());
-                self.jobs.push(BackgroundJob::SyncLearner { to, since, is_in_epoch, view: *view });
+                self.jobs.push(BackgroundJob::SyncLearner {
+                    to,
+                    since,
+                    comparison,
+                    is_in_epoch,
+                    view: *view,
+                });
             }
             Effect::SendLog { to, since, upto } => {
                 if let Some(link) = self.link_to(to) {
@@ -167,6 +173,7 @@ impl PeerLinks {
             Effect::DropTree(_)
             | Effect::StartServing(..)
             | Effect::ForeignServer(_)
+            | Effect::DiffRejected(_)
             | Effect::Append(_)
             | Effect::Disk(_)
             | Effect::RestoreEnded(_) => {}

@@ -36,6 +36,10 @@ impl StateLog {
             Effect::Send(to, PeerMessage::Zab(Packet::Trunc(zxid))) => {
                 log_sync(me, *to, "TRUNC", *zxid)
             }
+            Effect::DiffRejected(zxid) => tracing::warn!(
+                %zxid,
+                "the leader's DIFF does not fit this server's tree; asking for a snapshot"
+            ),
             Effect::SendSnapshot { to, since, view, .. } => {
                 let mode = if since.is_some() { "DIFF-from-log-or-SNAP" } else { "SNAP" };
                 log_sync(me, *to, mode, view.last_zxid());

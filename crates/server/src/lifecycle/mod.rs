@@ -426,7 +426,13 @@ mod tests {
         }
         let view = shared.replica.write().tree.view();
         let (_reading, started) = (shared.replica.read(), Instant::now());
-        queue.push(BackgroundJob::SyncLearner { to: None, since: None, is_in_epoch: false, view });
+        queue.push(BackgroundJob::SyncLearner {
+            to: None,
+            since: None,
+            comparison: None,
+            is_in_epoch: false,
+            view,
+        });
         // A waiting writer keeps new readers out.
         while shared.replica.try_read().is_some() {
             assert!(started.elapsed() < Duration::from_secs(30), "the view stays");

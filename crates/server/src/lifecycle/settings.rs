@@ -113,6 +113,7 @@ pub(super) fn recovery_options(config: &ServerConfig) -> RecoveryOptions {
         db_autocreate: config.snapshots.db_autocreate,
         tail_bytes_max: MemoryBudget::HISTORY.bytes(),
         tail_entries_max: config.ensemble.as_ref().map_or(0, |e| e.commit_log_count as usize),
+        force_sync: config.txn_log.force_sync,
         accepts_live_copy: false,
         is_member: config.ensemble.is_some(),
         is_running: false,

@@ -372,10 +372,12 @@ pub(crate) async fn run_jobs(quorum: Rc<QuorumContext>, mut jobs: mpsc::Receiver
             BackgroundJob::ConnectToMaster(master, attempt) => {
                 tokio::task::spawn_local(observe(quorum.clone(), master, attempt));
             }
-            BackgroundJob::SyncLearner { to, since, is_in_epoch, view } => {
+            BackgroundJob::SyncLearner { to, since, comparison, is_in_epoch, view } => {
                 // Dropping this releases the view, even if the thread cannot be spawned.
                 let state = LiveSnapshot::new(&quorum.driver.shared, view);
-                spawn_transfer(&quorum, move |it| it.sync_learner(state, (since, is_in_epoch), to));
+                spawn_transfer(&quorum, move |it| {
+                    it.sync_learner(state, (since, is_in_epoch), comparison, to)
+                });
             }
             BackgroundJob::SendLog { to, since, upto } => {
                 spawn_transfer(&quorum, move |it| it.send_backlog(since, upto, to));

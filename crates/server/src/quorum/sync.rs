@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use base::Zxid;
 use engine::LiveSnapshot;
-use node::zab::{Input, Packet};
-use node::{Entry, PeerInput, PeerMessage};
+use node::zab::{Comparison, Input, Packet};
+use node::{Entry, PeerInput, PeerMessage, lists_secure_port};
 use storage::{LogCursor, SnapshotSource, send_snapshot};
 
 use super::snapshot::REPORT_INTERVAL;
@@ -44,6 +44,7 @@ impl SyncSource<'_> {
         &self,
         state: LiveSnapshot,
         (since, is_in_epoch): (Option<Zxid>, bool),
+        comparison: Option<Box<Comparison>>,
         writer: Option<SyncWriter>,
     ) {
         let driver = self.driver;
@@ -52,7 +53,15 @@ impl SyncSource<'_> {
         let upto = state.view().last_zxid();
         let start = since.and_then(|since| self.find_diff(writer.link(), since, upto, is_in_epoch));
 
+        // The learner gives up its files for a snapshot, so it must know whether to keep a copy.
+        let comparison = comparison.filter(|_| start.is_none());
+        let verdict = comparison.and_then(|it| driver.shared.compare_with_log(&it));
+
         self.transfer(writer, |writer| {
+            if let Some(verdict) = verdict {
+                writer.send(verdict)?;
+            }
+
             let counter = match start {
                 Some(start) => links.diffs.run(Summary::InflightDiffCount, &driver.metrics, || {
                     drop(state);
@@ -125,8 +134,9 @@ impl SyncSource<'_> {
         let held_max = if is_in_epoch && link.has_extensions() { u64::MAX } else { snapshot / 3 };
         let small = MemoryBudget::HISTORY.bytes() as u64;
 
-        let found = self.driver.shared.find_diff(since, upto, &|bytes| {
+        let found = self.driver.shared.find_diff(since, upto, &|entry, bytes| {
             bytes <= bytes_max
+                && (link.has_extensions() || !lists_secure_port(entry))
                 && (bytes <= small || bytes <= held_max && started.elapsed() < DIFF_CHECK_TIMEOUT)
         });
         found.unwrap_or_else(|error| {

@@ -11,7 +11,8 @@ use crate::epochs::write_atomically;
 use crate::error::Error;
 use crate::file_name::{ENSEMBLE_FILE, FileName};
 use crate::layout::Layout;
-use crate::staging::{names, remove_if_exists};
+use crate::old_files::remove_if_exists;
+use crate::staging::names;
 
 /// More than the longest text that a server writes, in bytes.
 const TEXT_BYTES_MAX: usize = 8192;

@@ -7,8 +7,8 @@ use base::Zxid;
 use super::DataDirectory;
 use crate::error::Error;
 use crate::file_name::FileName;
+use crate::old_files::remove_if_exists;
 use crate::own_files::FileCheck;
-use crate::staging::remove_if_exists;
 
 impl DataDirectory {
     /// Takes the present logs and snapshots as the server's own, for [`Self::check_files`].

@@ -1,21 +1,24 @@
-//! The copies that a member keeps of history that it gives up, and what shows where epochs have
-//! ended (C-228).
+//! The copies that a member keeps of history that it gives up, and what its logs show of
+//! another member's history (C-228).
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use base::Zxid;
+use base::{Epoch, Zxid};
 
 use super::DataDirectory;
 use crate::disk::Access;
 use crate::error::Error;
-use crate::log::{LogReader, list_logs, save_tail};
-use crate::staging::{REPLACED_PREFIX, names};
+use crate::log::{LogReader, LogStep, list_logs, save_tail};
+use crate::old_files::{OldFiles, Replaced, remove_if_exists};
+use crate::staging::names;
 
 /// The `replaced.*` files of a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplacedFiles {
     /// When the newest of them was set aside, in milliseconds since 1970, if that is known.
     pub kept_ms: Option<i64>,
+    /// Set if they have writes after this zxid that the ensemble is known to lack.
+    pub lost_after: Option<Zxid>,
 }
 
 impl DataDirectory {
@@ -28,27 +31,88 @@ impl DataDirectory {
         save_tail(&*self.disk, &self.layout.log_dir, after)
     }
 
-    /// Returns `None` if no `replaced.*` file can be found.
-    #[must_use]
-    pub fn find_replaced(&self) -> Option<ReplacedFiles> {
-        let times = self.layout.dirs().flat_map(|dir| {
-            let mut found = names(&*self.disk, dir).unwrap_or_default();
-            found.retain(|name| name.starts_with(REPLACED_PREFIX));
-            let changed_ms =
-                |name| self.disk.open(&dir.join(name), Access::Read).ok()?.changed_ms();
-            found.into_iter().map(changed_ms)
-        });
-        times.max().map(|kept_ms| ReplacedFiles { kept_ms })
+    fn list_replaced(&self) -> Result<Vec<(PathBuf, Replaced)>, Error> {
+        let mut found = Vec::new();
+        for dir in self.layout.dirs() {
+            let classify = |name: String| Some((dir.join(&name), Replaced::parse(&name)?));
+            found.extend(names(&*self.disk, dir)?.into_iter().filter_map(classify));
+        }
+        Ok(found)
     }
 
-    /// The last transactions of epochs, as far as the headers of readable logs name them.
+    /// Returns `None` if there is no `replaced.*` file.
+    ///
+    /// # Errors
+    /// Returns an error if a directory cannot be read.
+    pub fn find_replaced(&self) -> Result<Option<ReplacedFiles>, Error> {
+        let files = self.list_replaced()?;
+        let lost_after = files.iter().filter_map(|(_, kind)| kind.lost_after()).min();
+
+        let changed_ms = |path| self.disk.open(path, Access::Read).ok()?.changed_ms();
+        let newest = files.iter().map(|(path, _)| changed_ms(path)).max();
+        Ok(newest.map(|kept_ms| ReplacedFiles { kept_ms, lost_after }))
+    }
+
+    /// How to keep the current files as the newest routine copy.
+    ///
+    /// # Errors
+    /// Returns an error if a directory cannot be read.
+    pub fn next_routine_copy(&self) -> Result<OldFiles, Error> {
+        let newest =
+            self.list_replaced()?.iter().filter_map(|(_, kind)| kind.routine_number()).max();
+        Ok(newest.unwrap_or(0).checked_add(1).map_or(OldFiles::Kept, OldFiles::Routine))
+    }
+
+    /// Removes the routine copies between the oldest and the newest, and the marker of a loss whose
+    /// copy an operator has removed.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn purge_replaced(&self, on_removed: &mut dyn FnMut(&Path)) -> Result<(), Error> {
+        let files = self.list_replaced()?;
+        let numbers = files.iter().filter_map(|(_, kind)| kind.routine_number());
+        let retained = [numbers.clone().min(), numbers.max()];
+        let has_kept = files.iter().any(|(_, kind)| *kind == Replaced::Kept);
+
+        for (path, kind) in &files {
+            let is_needed = match kind {
+                Replaced::Kept | Replaced::LossMarker(_) => has_kept,
+                Replaced::Routine(number) => retained.contains(&Some(*number)),
+            };
+            if !is_needed {
+                remove_if_exists(&*self.disk, path)?;
+                on_removed(path);
+            }
+        }
+        Ok(())
+    }
+
+    /// The log entry with this zxid, if a log still has it.
+    ///
+    /// # Errors
+    /// Returns an error if that log cannot be read.
+    pub fn read_log_entry(&self, zxid: Zxid) -> Result<Option<Vec<u8>>, Error> {
+        let logs = list_logs(&*self.disk, &self.layout.log_dir)?;
+        let Some(name) = logs.into_iter().rfind(|name| *name <= zxid) else { return Ok(None) };
+
+        let mut reader = LogReader::open(&*self.disk, &self.layout.log(name))?;
+        while let LogStep::Entry(entry) = reader.step()? {
+            if entry.zxid() >= Some(zxid) {
+                return Ok((entry.zxid() == Some(zxid)).then(|| entry.payload.to_vec()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The last transactions of epochs, each with the epoch of the next one, as far as the headers
+    /// of readable logs name them.
     ///
     /// # Errors
     /// Returns an error if the directory cannot be read.
-    pub fn read_epoch_ends(&self) -> Result<Vec<Zxid>, Error> {
+    pub fn read_epoch_ends(&self) -> Result<Vec<(Zxid, Epoch)>, Error> {
         let read_end = |name: Zxid| {
             let before = LogReader::open(&*self.disk, &self.layout.log(name)).ok()?.prev_zxid();
-            (before > Zxid::ZERO && before.epoch() < name.epoch()).then_some(before)
+            (before > Zxid::ZERO && before.epoch() < name.epoch()).then_some((before, name.epoch()))
         };
 
         let logs = list_logs(&*self.disk, &self.layout.log_dir)?;

@@ -32,16 +32,16 @@ use crate::log::{
     LogCursor, LogOptions, LogWriter, NewestSnapshot, list_logs, needed_logs, read_range,
     truncate_log,
 };
+use crate::old_files::remove_if_exists;
 use crate::own_files::OwnFiles;
 use crate::placement::Placement;
 use crate::purge::{purge, purge_keeping};
 use crate::recovery::{Origin, Progress, Recovered, RecoveryOptions, recover, start_empty};
 use crate::retention::HistoryRetention;
 use crate::snapshot::{
-    Candidate, SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, candidates,
-    valid_snapshots, write_snapshot,
+    Candidate, SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, candidates, write_snapshot,
 };
-use crate::staging::{InstallTarget, StagedSnapshot, remove_if_exists};
+use crate::staging::{InstallTarget, StagedSnapshot};
 
 /// The directories to open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -298,8 +298,9 @@ impl DataDirectory {
     /// # Errors
     /// Returns an error if the directory cannot be read.
     pub fn snapshot_bytes(&self) -> Result<u64, Error> {
-        let newest = valid_snapshots(&*self.disk, &self.layout.snap_dir, 1)?;
-        Ok(newest.first().map_or(0, |snapshot| snapshot.bytes))
+        let all = candidates(&*self.disk, &self.layout.snap_dir)?;
+        let newest = all.into_iter().find_map(|candidate| candidate.into_valid()?.ok());
+        Ok(newest.map_or(0, |snapshot| snapshot.bytes))
     }
 
     /// Removes every transaction after `upto`: first the later snapshots, then the log suffix, with

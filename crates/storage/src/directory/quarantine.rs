@@ -11,10 +11,11 @@ use crate::disk::Access;
 use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::file_name::{ENSEMBLE_FILE, FileName, QUARANTINE_FILE};
-use crate::log::{find_end, list_logs};
-use crate::recovery::INITIALIZE_MARKER;
+use crate::log::{Watermark, find_end, list_logs};
+use crate::old_files::{OldFiles, remove_if_exists};
+use crate::recovery::{INITIALIZE_MARKER, find_unsynced_empty_logs};
 use crate::snapshot::valid_snapshots;
-use crate::staging::{OldFiles, STAGED_PREFIX, names, remove_if_exists};
+use crate::staging::{STAGED_PREFIX, names};
 
 /// The longest reason that is read back, in bytes.
 const REASON_BYTES_MAX: usize = 1024;
@@ -76,9 +77,23 @@ impl DataDirectory {
             self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
         }
 
+        self.remove_unsynced_empty_logs()?;
         self.lower_current_epoch()?;
         self.keep_standalone_writes()?;
         self.layout.remove_watermarks(&*self.disk)
+    }
+
+    /// Removes the logs that a power cut has emptied. Their names would still show the loss.
+    fn remove_unsynced_empty_logs(&self) -> Result<(), Error> {
+        let disk = &*self.disk;
+        let dir = &self.layout.log_dir;
+        let logs = list_logs(disk, dir)?;
+        let watermark = Watermark::read(disk, dir)?;
+
+        for log in find_unsynced_empty_logs(disk, &self.layout, &logs, watermark)? {
+            remove_if_exists(disk, &self.layout.log(*log))?;
+        }
+        disk.sync_dir(dir).map_err(Error::io("sync", dir))
     }
 
     /// Lowers `currentEpoch` to that of the last transaction in the files. Votes compare epochs

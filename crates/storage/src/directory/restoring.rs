@@ -3,7 +3,7 @@
 use super::DataDirectory;
 use crate::error::Error;
 use crate::file_name::RESTORING_FILE;
-use crate::staging::remove_if_exists;
+use crate::old_files::remove_if_exists;
 
 impl DataDirectory {
     /// Writes the marker, durably.

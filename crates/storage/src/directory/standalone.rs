@@ -18,8 +18,8 @@ use crate::epochs::{EpochFile, write_atomically};
 use crate::error::Error;
 use crate::file_name::STANDALONE_FILE;
 use crate::log::{LogCursor, list_logs};
+use crate::old_files::remove_if_exists;
 use crate::snapshot::{Candidate, candidates, verify_snapshot};
-use crate::staging::remove_if_exists;
 
 /// More than the longest line of a marker, in bytes.
 const LINE_BYTES_MAX: usize = 64;

@@ -13,6 +13,7 @@
 //! A copy of a running server's directory has a watermark that is newer than its log. If the
 //! watermark file is known to be a copy, a standalone server accepts a log that ends early (C-131).
 //! A member does so only on request, because its vote would stand for transactions that it lacks.
+//! Logs that a power cut has emptied under `forceSync=no` are treated alike.
 
 mod remains;
 mod repair;
@@ -32,13 +33,13 @@ use crate::finding::{Case, Finding, Verdict};
 use crate::layout::Layout;
 use crate::log::Watermark;
 use crate::retention::HistoryRetention;
-use crate::snapshot::{SnapshotOptions, load_snapshot};
+use crate::snapshot::{Candidate, SnapshotOptions, load_snapshot};
 use crate::staging::{finish_install, is_staged};
 pub use remains::Remains;
 pub use replay::LogTail;
 use replay::{LogOrder, Replay};
 use scan::DirectoryScan;
-pub(crate) use scan::INITIALIZE_MARKER;
+pub(crate) use scan::{INITIALIZE_MARKER, find_unsynced_empty_logs};
 
 /// The timeout of a session that is known only from its ephemerals, in milliseconds.
 const UNKNOWN_TIMEOUT_MS: i32 = 10_000;
@@ -56,7 +57,9 @@ pub struct RecoveryOptions {
     pub db_autocreate: bool,
     /// Whether the server is an ensemble member, whose vote depends on its epoch files.
     pub is_member: bool,
-    /// Whether a member accepts a live copy, as a standalone server does.
+    /// Whether the log is fsynced (`forceSync`).
+    pub force_sync: bool,
+    /// Whether a member accepts a live copy or the loss of unsynced logs, as a standalone server does.
     pub accepts_live_copy: bool,
     /// The maximum number of trailing log entries to return, for synchronizing learners.
     pub tail_entries_max: usize,
@@ -80,6 +83,7 @@ impl Default for RecoveryOptions {
             trust_empty: false,
             db_autocreate: true,
             is_member: false,
+            force_sync: true,
             accepts_live_copy: false,
             tail_entries_max: 0,
             tail_bytes_max: usize::MAX,
@@ -246,7 +250,7 @@ pub fn recover(
         layout,
         options,
         findings: scan.findings.clone(),
-        unreadable: None,
+        skipped: Vec::new(),
         io_error: None,
         missing_acls: Vec::new(),
         loaded: None,
@@ -276,8 +280,8 @@ struct Recovery<'a> {
     layout: &'a Layout,
     options: &'a RecoveryOptions,
     findings: Vec<Finding>,
-    /// The newest snapshot that could not be loaded.
-    unreadable: Option<Finding>,
+    /// The snapshots that could not be loaded, newest first.
+    skipped: Vec<Finding>,
     /// The first I/O error from reading a snapshot. It is reported instead of data loss, because a
     /// retry may succeed.
     io_error: Option<Error>,
@@ -297,7 +301,7 @@ impl Recovery<'_> {
         scan: &DirectoryScan,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(Tree, KnownDigest, Origin), Error> {
-        for candidate in &scan.snapshots {
+        for (index, candidate) in scan.snapshots.iter().enumerate() {
             let file = &candidate.file;
             if candidate.is_invalid() {
                 self.skip_snapshot(Case::SnapshotCutShort, &file.path, file.zxid, String::new());
@@ -309,6 +313,7 @@ impl Recovery<'_> {
                 Ok(loaded) => {
                     self.missing_acls = loaded.missing_acls;
                     self.loaded = Some(file.path.clone());
+                    self.report_unreadable(&scan.snapshots[index + 1..]);
                     return Ok((loaded.tree, loaded.digest, Origin::Snapshot(file.zxid)));
                 }
                 Err(Error::DamagedSnapshot { offset, what, .. }) => {
@@ -317,7 +322,7 @@ impl Recovery<'_> {
                 }
                 Err(error @ Error::Io { .. }) => {
                     let detail = error.to_string();
-                    self.skip_snapshot(Case::SnapshotDamaged, &file.path, file.zxid, detail);
+                    self.skip_snapshot(Case::SnapshotUnreadable, &file.path, file.zxid, detail);
                     self.io_error.get_or_insert(error);
                 }
                 Err(other) => return Err(other),
@@ -331,6 +336,15 @@ impl Recovery<'_> {
         Ok((Tree::new(self.options.tree), None, origin))
     }
 
+    /// Warns of the unreadable ones among snapshots that this start does not need.
+    fn report_unreadable(&mut self, older: &[Candidate]) {
+        self.findings.extend(older.iter().filter_map(|candidate| {
+            let detail = candidate.error()?.to_string();
+            let file = candidate.file.path.clone();
+            Some(Finding { case: Case::SnapshotUnreadable, file, offset: None, zxid: None, detail })
+        }));
+    }
+
     /// Replays the log onto the base state.
     fn replay(
         &mut self,
@@ -339,6 +353,11 @@ impl Recovery<'_> {
         replay: &mut Replay,
         progress: &mut dyn FnMut(Progress),
     ) -> Result<(), Error> {
+        let unsynced = match self.options.force_sync {
+            true => &[],
+            false => find_unsynced_empty_logs(self.disk, self.layout, &scan.logs, watermark)?,
+        };
+
         for log in scan.logs_from(replay.last()) {
             replay.files.push(*log);
             let path = self.layout.log(*log);
@@ -351,7 +370,14 @@ impl Recovery<'_> {
                 }
                 _ => LogOrder::Newest { durable_bytes: None },
             };
-            replay.replay_file(self.disk, &path, position, progress)?;
+
+            match replay.replay_file(self.disk, &path, position, progress) {
+                Err(Error::Refused(finding)) if unsynced.contains(log) => {
+                    self.drop_unsynced(*finding, unsynced, replay);
+                    break;
+                }
+                replayed => replayed?,
+            }
         }
 
         mutant!(LostEndOverlooked, return Ok(()));
@@ -368,38 +394,46 @@ impl Recovery<'_> {
         Ok(())
     }
 
+    /// Gives up the `unsynced` logs, of which one has lost its header or follows a gap.
+    fn drop_unsynced(&mut self, refusal: Finding, unsynced: &[Zxid], replay: &mut Replay) {
+        replay.files.pop();
+        let lost = unsynced.iter().filter(|log| !replay.files.contains(log));
+        replay.empty_files.extend(lost.map(|log| self.layout.log(*log)));
+        self.findings.push(Finding { case: Case::UnsyncedLost, ..refusal });
+    }
+
     fn is_short_copy(&self) -> bool {
         self.findings.iter().any(|finding| finding.case == Case::LiveCopy)
     }
 
-    /// Refuses a member's live copy, which ends at `last`. The member's vote would stand for
-    /// transactions that it lacks.
-    fn refuse_live_copy(&self, last: Zxid) -> Result<(), Error> {
+    /// Refuses a member's live copy or unsynced log, which ends at `last`. The member's vote would
+    /// stand for transactions that it lacks.
+    fn refuse_short_log(&self, last: Zxid) -> Result<(), Error> {
         mutant!(ShortCopyVotes, return Ok(()));
         if self.options.accepts_live_copy {
             return Ok(());
         }
 
-        let copy = self.findings.iter().find(|finding| finding.case == Case::LiveCopy);
-        let Some(copy) = copy else { return Ok(()) };
-        Err(Finding { case: Case::SyncedLost, zxid: Some(last), ..copy.clone() }.into())
+        for finding in &self.findings {
+            let case = match finding.case {
+                Case::LiveCopy => Case::SyncedLost,
+                Case::UnsyncedLost => Case::UnsyncedMember,
+                _ => continue,
+            };
+            return Err(Finding { case, zxid: Some(last), ..finding.clone() }.into());
+        }
+        Ok(())
     }
 
     fn skip_snapshot(&mut self, case: Case, file: &Path, zxid: Zxid, detail: String) {
         let finding = Finding { case, file: file.to_owned(), offset: None, zxid: None, detail };
         self.findings.push(finding.clone());
-
-        // Snapshots are tried newest first, so the first one skipped has the highest zxid.
-        self.unreadable.get_or_insert(Finding {
-            case: Case::SnapshotBeyondLog,
-            zxid: Some(zxid),
-            ..finding
-        });
+        self.skipped.push(Finding { case: Case::SnapshotBeyondLog, zxid: Some(zxid), ..finding });
     }
 
     fn origin_without_snapshot(&mut self, scan: &DirectoryScan) -> Result<Origin, Error> {
         let has_history = scan.has_history(self.disk, self.layout)?;
-        let (case, origin) = match (&self.unreadable, has_history) {
+        let (case, origin) = match (self.skipped.first(), has_history) {
             // Only `snapshot.0` is known to hold no transaction.
             (Some(newest), _) if newest.zxid != Some(Zxid::ZERO) => {
                 (Case::NoValidSnapshot, Origin::FirstStart)
@@ -445,12 +479,12 @@ impl Recovery<'_> {
         mut replay: Replay,
         origin: Origin,
     ) -> Result<Recovered, Error> {
-        self.check_skipped_snapshots(replay.last())?;
+        self.check_skipped_snapshots(&replay)?;
 
         let (mut epochs, found) = scan::epochs(self.disk, self.layout, replay.last())?;
         if self.options.is_member {
             self.check_epochs(scan, origin, &mut epochs, &found)?;
-            self.refuse_live_copy(replay.last())?;
+            self.refuse_short_log(replay.last())?;
         }
         self.findings.extend(found);
 
@@ -499,15 +533,14 @@ impl Recovery<'_> {
         })
     }
 
-    /// Fails unless the log, which ends at `last`, covers every snapshot that could not be loaded.
-    /// The name of a snapshot proves that this server had reached its zxid.
-    fn check_skipped_snapshots(&mut self, last: Zxid) -> Result<(), Error> {
-        if let Some(finding) = &self.unreadable
-            && finding.zxid > Some(last)
-        {
-            return Err(self.io_error.take().unwrap_or_else(|| finding.clone().into()));
-        }
-        Ok(())
+    /// Fails unless the log covers every snapshot that could not be loaded. The name of a snapshot
+    /// proves that this server had reached its zxid, and Java's log has a hole before one that came
+    /// from a leader.
+    fn check_skipped_snapshots(&mut self, replay: &Replay) -> Result<(), Error> {
+        let is_uncovered =
+            |finding: &&Finding| finding.zxid.is_some_and(|it| !replay.has_passed(it));
+        let Some(finding) = self.skipped.iter().find(is_uncovered) else { return Ok(()) };
+        Err(self.io_error.take().unwrap_or_else(|| finding.clone().into()))
     }
 
     /// Checks the epoch files of an ensemble member. Votes compare epochs first, so a member with

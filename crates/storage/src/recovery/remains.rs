@@ -28,6 +28,11 @@ impl Remains {
         scan: &DirectoryScan,
         refusal: &Finding,
     ) -> Result<Remains, Error> {
+        // Such files are an intact beginning of the history, as a live copy is.
+        if let Some(last) = refusal.zxid.filter(|_| refusal.case == Case::UnsyncedMember) {
+            return Ok(Remains { durable: last.next(), live_copy_end: Some(last), loadable: last });
+        }
+
         let loadable = find_loadable(scan, refusal);
         let found = Watermark::read_with_origin(disk, &layout.log_dir)?;
         let watermark = found.map(|(watermark, _)| watermark);

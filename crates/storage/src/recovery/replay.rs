@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
-use base::{Zxid, mutant};
+use base::{Epoch, Zxid, mutant};
 use tree::{Replayed, Tree};
 use wire::{Limits, LogEntry, Txn};
 
@@ -25,8 +25,8 @@ pub struct LogTail {
     pub base: Zxid,
     /// The entries with their zxids, in order.
     pub entries: VecDeque<(Zxid, Vec<u8>)>,
-    /// The last zxid of each epoch whose end the replay has crossed.
-    pub epoch_ends: Vec<Zxid>,
+    /// The last zxid of each epoch whose end the replay has crossed, and the next epoch.
+    pub epoch_ends: Vec<(Zxid, Epoch)>,
     bytes: usize,
     entries_max: usize,
     bytes_max: usize,
@@ -157,6 +157,14 @@ impl Replay {
     /// The last transaction in the tree.
     pub(super) fn last(&self) -> Zxid {
         self.last
+    }
+
+    /// True if the replay has come through this zxid, and has not ended before it or jumped over it.
+    pub(super) fn has_passed(&self, zxid: Zxid) -> bool {
+        // The start of an epoch is not a transaction, so every log jumps over it.
+        let jumps_over = |(end, next): &(Zxid, Epoch)| *end < zxid && zxid.epoch() < *next;
+        let is_in_hole = zxid.counter() > 0 && self.log_tail.epoch_ends.iter().any(jumps_over);
+        zxid <= self.last && !is_in_hole
     }
 
     /// Replays one file.
@@ -415,7 +423,7 @@ impl Replay {
         self.txns += 1;
         self.bytes += entry.payload.len() as u64;
         if decoded.header.zxid.epoch() > self.last.epoch() {
-            self.log_tail.epoch_ends.push(self.last);
+            self.log_tail.epoch_ends.push((self.last, decoded.header.zxid.epoch()));
         }
 
         self.last = decoded.header.zxid;

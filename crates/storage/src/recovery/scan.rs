@@ -17,8 +17,9 @@ use crate::file_name::{
 use crate::finding::{Case, Finding};
 use crate::layout::Layout;
 use crate::log::{LogReader, LogStep, WATERMARK_FILE, Watermark, needed_logs, parse_tail_name};
+use crate::old_files::REPLACED_PREFIX;
 use crate::snapshot::{Candidate, candidates};
-use crate::staging::{REPLACED_PREFIX, STAGED_PREFIX};
+use crate::staging::STAGED_PREFIX;
 
 pub(crate) const INITIALIZE_MARKER: &str = "initialize";
 
@@ -136,6 +137,23 @@ impl DirectoryScan {
         }
         Ok(())
     }
+}
+
+/// The last of the ascending `logs` that hold no transaction, and that the watermark has never
+/// named. With fsync, it names each log before its first entry.
+pub(crate) fn find_unsynced_empty_logs<'l>(
+    disk: &dyn Disk,
+    layout: &Layout,
+    logs: &'l [Zxid],
+    watermark: Option<Watermark>,
+) -> Result<&'l [Zxid], Error> {
+    for (index, log) in logs.iter().enumerate().rev() {
+        let is_synced = watermark.is_some_and(|watermark| watermark.log >= *log);
+        if is_synced || has_entry(disk, &layout.log(*log))? {
+            return Ok(&logs[index + 1..]);
+        }
+    }
+    Ok(logs)
 }
 
 fn has_entry(disk: &dyn Disk, path: &Path) -> Result<bool, Error> {

@@ -37,6 +37,11 @@ impl Candidate {
         matches!(self.check, Ok(false))
     }
 
+    /// Why the file could not be read.
+    pub(crate) fn error(&self) -> Option<&Error> {
+        self.check.as_ref().err()
+    }
+
     /// The file or the error from reading it, unless it is invalid.
     pub(crate) fn into_valid(self) -> Option<Result<SnapshotFile, Error>> {
         self.check.map(|has_passed| has_passed.then_some(self.file)).transpose()
@@ -58,8 +63,7 @@ pub fn valid_snapshots(
 
 /// All files with a snapshot's name, newest first.
 ///
-/// A file that this user may not read is an error here only if a start would load it. Like Java, a
-/// server runs beside an older one, which a run as root may have left. A disk fault always counts.
+/// An unreadable file is among them. Like Java, a server runs beside one that it does not need.
 pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, Error> {
     let entries = disk.list(dir).map_err(Error::io("list", dir))?;
     let mut found = Vec::new();
@@ -70,7 +74,6 @@ pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, 
             match probe(disk, &mut file) {
                 // Purged since the listing.
                 Err(Error::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => {}
-                Err(error) if !is_denied(&error) => return Err(error),
                 check => found.push(Candidate { file, check }),
             }
         }
@@ -80,17 +83,7 @@ pub(crate) fn candidates(disk: &dyn Disk, dir: &Path) -> Result<Vec<Candidate>, 
         let newest_first = b.file.zxid.cmp(&a.file.zxid);
         newest_first.then(a.file.compression.cmp(&b.file.compression))
     });
-
-    if let Some(newest) = found.iter().position(|candidate| !candidate.is_invalid())
-        && found[newest].check.is_err()
-    {
-        found.remove(newest).check?;
-    }
     Ok(found)
-}
-
-fn is_denied(error: &Error) -> bool {
-    matches!(error, Error::Io { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
 }
 
 /// Sets the snapshot's length, and runs Java's quick check: an uncompressed file must end with a

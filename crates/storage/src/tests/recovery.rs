@@ -23,11 +23,19 @@ struct Fixture {
     /// The expected last zxid after recovery.
     last: i64,
     is_copy: bool,
+    unreadable: Option<&'static str>,
 }
 
 fn files<const N: usize>(last: i64, files: [(&'static str, Vec<u8>); N]) -> Fixture {
     let options = RecoveryOptions::default();
-    Fixture { files: files.into(), log_dir: "/data", options, last, is_copy: false }
+    Fixture {
+        files: files.into(),
+        log_dir: "/data",
+        options,
+        last,
+        is_copy: false,
+        unreadable: None,
+    }
 }
 
 /// `snapshot.0`, and one log.
@@ -51,6 +59,10 @@ impl Fixture {
         self
     }
 
+    fn unreadable(self, name: &'static str) -> Fixture {
+        Fixture { unreadable: Some(name), ..self }
+    }
+
     fn layout(&self) -> Layout {
         Layout::new(Path::new("/data"), Path::new(self.log_dir))
     }
@@ -68,7 +80,40 @@ impl Fixture {
             let put = if self.is_copy { FakeDisk::put_copy } else { FakeDisk::put };
             put(&disk, &at(name), bytes);
         }
+        if let Some(name) = self.unreadable {
+            disk.set_unreadable(&at(name));
+        }
         disk
+    }
+}
+
+/// A power cut has emptied the two newest logs.
+fn unsynced_logs() -> Fixture {
+    let logs = two_logs(2, log([create(1), create(2)]), ("log.3", Vec::new()));
+    logs.and("log.7", vec![0; 9000]).with(|o| o.force_sync = false)
+}
+
+#[test]
+fn a_lost_header_is_accepted_only_at_the_end_of_an_unsynced_log() {
+    let named = Watermark::at_zxid(Zxid(3), Zxid(2)).to_slot(1).to_vec();
+    for fixture in [
+        unsynced_logs().with(|o| o.force_sync = true),
+        unsynced_logs().and("rookeeper.synced", named),
+        unsynced_logs().and("log.9", log([create(9)])),
+    ] {
+        let refused = fixture.start(&fixture.disk()).err();
+        assert!(matches!(refused, Some(Error::Refused(f)) if f.case == Case::LogHeaderLost));
+    }
+}
+
+#[test]
+fn an_unsynced_log_may_have_lost_its_end_before_an_empty_one() {
+    for newest in [Vec::new(), log([])] {
+        let fixture =
+            two_logs(1, log([create(1)]), ("log.7", newest)).with(|o| o.force_sync = false);
+        let recovered = fixture.start(&fixture.disk()).unwrap();
+        assert_eq!(recovered.tree.last_zxid(), Zxid(1));
+        assert_eq!(recovered.warnings().map(|f| f.case).collect::<Vec<_>>(), [Case::UnsyncedLost]);
     }
 }
 
@@ -88,6 +133,7 @@ fn fixture(case: Case) -> Fixture {
         Case::SnapshotAndLog => one_log(2, whole()),
         Case::SnapshotCutShort => with_snapshots(cut(snapshot(2), 9)),
         Case::SnapshotDamaged => with_snapshots(flip(snapshot(2), 100)),
+        Case::SnapshotUnreadable => with_snapshots(snapshot(2)).unreadable("snapshot.2"),
         Case::SnapshotBeyondLog => {
             let gone = ("snapshot.3", flip(snapshot(3), 100));
             two_logs(0, whole(), gone)
@@ -113,6 +159,8 @@ fn fixture(case: Case) -> Fixture {
             let copied = one_log(2, whole()).and("rookeeper.synced", copied_watermark(3));
             Fixture { is_copy: true, ..copied }
         }
+        Case::UnsyncedLost => unsynced_logs(),
+        Case::UnsyncedMember => unsynced_logs().with(|o| o.is_member = true),
         Case::LogAbsent => {
             let beside =
                 files(0, [("snapshot.0", snapshot(0)), ("rookeeper.synced", watermark(16, 0))]);
@@ -352,7 +400,7 @@ fn unreadable_snapshot_is_skipped() {
             match start(&disk, &RecoveryOptions::default()) {
                 Ok(recovered) => {
                     assert!(recovered.tree.last_zxid() >= Zxid(2), "call {call}");
-                    let skipped = |note: &Finding| note.case == Case::SnapshotDamaged;
+                    let skipped = |note: &Finding| note.case == Case::SnapshotUnreadable;
                     without += usize::from(recovered.warnings().any(skipped));
                 }
                 Err(Error::Io { .. }) => failed += 1,

@@ -193,6 +193,42 @@ fn corrupt_files_are_kept_and_refused_until_a_snapshot_is_installed() {
     }
 }
 
+#[test]
+fn a_copy_is_marked_together_with_the_installation() {
+    for (old, mark) in [
+        (OldFiles::LostAfter(Zxid(2)), "replaced.unserved-after.2"),
+        (OldFiles::Routine(1), "replaced.routine-1.snapshot.4"),
+    ] {
+        for call in 0.. {
+            let disk = diverged_disk();
+            disk.fail(call, Fault::Stop);
+            let is_done = install(&disk, old).is_ok();
+            disk.power_cut(None);
+
+            let is_installed = start(&disk).unwrap().tree.last_zxid() == Zxid(NEXT);
+            assert_eq!(disk.content(&at(mark)).is_some(), is_installed, "{old:?}, call {call}");
+            if is_done {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn only_routine_copies_between_the_oldest_and_the_newest_are_purged() {
+    let disk = diverged_disk();
+    for name in ["log.1", "2.log.1", "routine-2.log.1", "routine-9.log.1", "routine-10.log.1"] {
+        disk.put(&at(&format!("replaced.{name}")), b"old");
+    }
+
+    let directory = open(&disk).unwrap();
+    let mut removed = Vec::new();
+    directory.purge_replaced(&mut |path| removed.push(path.to_owned())).unwrap();
+    assert_eq!(removed, [at("replaced.routine-9.log.1")]);
+    assert_eq!(directory.next_routine_copy().unwrap(), OldFiles::Routine(11));
+    assert_eq!(directory.find_replaced().unwrap().unwrap().lost_after, None);
+}
+
 /// A server may reload its files while it receives a snapshot from the next leader.
 #[test]
 fn staged_snapshot_survives_a_reload() {

@@ -1,4 +1,4 @@
-//! Which operations of this crate fail beside an old snapshot that the user may not read.
+//! Which operations of this crate fail beside a snapshot that the user may not read.
 
 use std::sync::Arc;
 
@@ -7,8 +7,8 @@ use base::Zxid;
 use super::{at, create, flip, layout, log, snapshot};
 use crate::disk::fake::FakeDisk;
 use crate::{
-    BackupFiles, BackupQuery, BackupStart, DataDirectory, DirectoryOptions, Error, HistoryFiles,
-    HistoryRetention, RecoveryOptions, purge, purge_keeping,
+    BackupFiles, BackupQuery, BackupStart, Case, DataDirectory, DirectoryOptions, Error,
+    HistoryFiles, HistoryRetention, RecoveryOptions, purge, purge_keeping,
 };
 
 /// Transactions 1 to 3, `snapshot.2`, and an unreadable `snapshot.0`.
@@ -48,6 +48,27 @@ fn a_start_needs_it_only_if_the_newer_one_is_damaged() {
 
     disk.put(&at("snapshot.2"), &flip(snapshot(2), 100));
     assert_names_the_file(start(&directory));
+}
+
+#[test]
+fn a_start_warns_of_it() {
+    let recovered = open(disk()).recover(&RecoveryOptions::default(), &mut |_| {}).unwrap();
+    let warnings: Vec<_> = recovered.warnings().map(|it| (it.case, it.file.clone())).collect();
+    assert_eq!(warnings, [(Case::SnapshotUnreadable, at("snapshot.0"))]);
+}
+
+#[test]
+fn the_newest_is_skipped_only_if_the_log_passes_through_it() {
+    for (newest, is_covered) in [("snapshot.3", true), ("snapshot.9", false)] {
+        let disk = disk();
+        disk.put(&at("log.100000001"), &log([create(1 << 32 | 1)]));
+        disk.put(&at(newest), &snapshot(3));
+        disk.set_unreadable(&at(newest));
+
+        let directory = open(disk);
+        assert_eq!(start(&directory).is_ok(), is_covered, "{newest}");
+        assert!(directory.snapshot_bytes().unwrap() > 0);
+    }
 }
 
 #[test]

@@ -53,17 +53,21 @@ pub struct Change<'a> {
 }
 
 /// The common fields of the four create transactions.
-struct Creation<'t, 'a> {
-    path: &'t Text<'a>,
-    data: Buffer<'a>,
+pub(super) struct Creation<'t, 'a> {
+    pub(super) path: &'t Text<'a>,
+    pub(super) data: Buffer<'a>,
     acl: Option<&'t [Acl<'a>]>,
-    parent_cversion: i32,
+    pub(super) parent_cversion: i32,
     owner: Owner,
     plain: bool,
 }
 
 impl<'t, 'a> Creation<'t, 'a> {
-    fn node(create: &'t CreateTxn<'a>, session: SessionId, plain: bool) -> Creation<'t, 'a> {
+    pub(super) fn node(
+        create: &'t CreateTxn<'a>,
+        session: SessionId,
+        plain: bool,
+    ) -> Creation<'t, 'a> {
         Creation {
             path: &create.path,
             data: create.data,
@@ -74,7 +78,7 @@ impl<'t, 'a> Creation<'t, 'a> {
         }
     }
 
-    fn container(create: &'t CreateContainerTxn<'a>) -> Creation<'t, 'a> {
+    pub(super) fn container(create: &'t CreateContainerTxn<'a>) -> Creation<'t, 'a> {
         Creation {
             path: &create.path,
             data: create.data,
@@ -85,7 +89,7 @@ impl<'t, 'a> Creation<'t, 'a> {
         }
     }
 
-    fn with_ttl(create: &'t CreateTtlTxn<'a>) -> Creation<'t, 'a> {
+    pub(super) fn with_ttl(create: &'t CreateTtlTxn<'a>) -> Creation<'t, 'a> {
         Creation {
             path: &create.path,
             data: create.data,
@@ -97,7 +101,7 @@ impl<'t, 'a> Creation<'t, 'a> {
     }
 
     /// The stat with which the transaction creates the node.
-    fn stat(&self, header: &TxnHeader) -> StatPersisted {
+    pub(super) fn stat(&self, header: &TxnHeader) -> StatPersisted {
         StatPersisted {
             czxid: header.zxid,
             mzxid: header.zxid,
@@ -107,6 +111,19 @@ impl<'t, 'a> Creation<'t, 'a> {
             ephemeral_owner: self.owner.write(),
             ..StatPersisted::default()
         }
+    }
+}
+
+/// Updates a parent's stat for a create that names `cversion` as its new counter.
+#[inline]
+pub(super) fn count_child(parent: &mut StatPersisted, cversion: i32, zxid: Zxid) {
+    let cversion = if cversion == -1 { parent.cversion.wrapping_add(1) } else { cversion };
+
+    // A fuzzy snapshot may have a later counter, which must not go back. As in Java, the counter
+    // also stays at 2147483647 (C-223).
+    if cversion > parent.cversion {
+        parent.cversion = cversion;
+        parent.pzxid = zxid;
     }
 }
 
@@ -332,16 +349,7 @@ impl Tree {
     }
 
     fn update_parent_on_create(&mut self, parent: NodeId, path: &str, cversion: i32, zxid: Zxid) {
-        self.update_stat(parent, path, |stat| {
-            let cversion = if cversion == -1 { stat.cversion.wrapping_add(1) } else { cversion };
-
-            // A fuzzy snapshot may have a later counter, which must not go back. As in Java, the
-            // counter also stays at 2147483647 (C-223).
-            if cversion > stat.cversion {
-                stat.cversion = cversion;
-                stat.pzxid = zxid;
-            }
-        });
+        self.update_stat(parent, path, |stat| count_child(stat, cversion, zxid));
     }
 
     fn delete(

@@ -53,6 +53,12 @@ impl QuorumConfig {
         }
     }
 
+    /// True if a server line has a secure client port.
+    #[must_use]
+    pub fn has_secure_port(&self) -> bool {
+        self.addresses.values().any(|address| address.secure_client.is_some())
+    }
+
     /// True if the server is a voter or an observer.
     #[must_use]
     pub fn contains(&self, server: ServerId) -> bool {

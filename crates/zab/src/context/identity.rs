@@ -34,6 +34,7 @@ impl<P> Context<'_, P> {
         let state = self.identity.as_ref();
         IdentityReport {
             identity: state.and_then(IdentityState::own),
+            fork: state.map(IdentityState::fork),
             has_data: true,
             is_blank: state.is_some_and(|state| state.is_blank),
             may_lack_writes: state.is_some_and(|state| state.may_lack_writes),

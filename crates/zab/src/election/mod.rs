@@ -92,6 +92,15 @@ struct Found {
     /// Voters that have since started another round, or ended this one with a better candidate;
     /// `None` once the epoch is established. Before that, no server can direct them to this leader.
     defectors: Option<BTreeSet<ServerId>>,
+    /// The epoch in the leader's latest vote. A repeated, older one may have decided the election.
+    leader_epoch: Epoch,
+}
+
+impl Found {
+    fn new(notification: Notification) -> Found {
+        let leader_epoch = notification.vote.epoch;
+        Found { notification, defectors: Some(BTreeSet::new()), leader_epoch }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -213,7 +222,7 @@ impl Election {
         self.is_appointed = false;
         let notification =
             Notification { state: self.state_under(vote, ctx), vote, round: self.round };
-        self.stage = Stage::Found(Found { notification, defectors: Some(BTreeSet::new()) });
+        self.stage = Stage::Found(Found::new(notification));
     }
 
     /// Takes the leader that the evidence of all voters names. It needs no votes, so it is not
@@ -459,6 +468,8 @@ impl Election {
         let Stage::Found(found) = &mut self.stage else { return };
         if notification.state == State::Looking {
             self.effects.push_back(Effect::Notify(from, found.notification));
+        } else if from == found.notification.vote.leader {
+            found.leader_epoch = notification.vote.epoch;
         }
 
         let Some(defectors) = &mut found.defectors else { return };
@@ -471,6 +482,12 @@ impl Election {
         self.check_viability(ctx);
     }
 
+    /// The latest epoch that a vote for the elected leader has named.
+    pub fn elected_epoch(&self) -> Option<Epoch> {
+        let Stage::Found(found) = &self.stage else { return None };
+        Some(found.leader_epoch)
+    }
+
     /// Records that a server has connected as a learner, which overrides its earlier notifications.
     pub fn record_follower(&mut self, by: ServerId) {
         if let Stage::Found(Found { defectors: Some(defectors), .. }) = &mut self.stage {
@@ -481,7 +498,8 @@ impl Election {
     /// Abandons the result if the elected leader has moved on, or if this server was elected
     /// and can no longer get a quorum.
     fn check_viability(&mut self, ctx: ElectionContext<'_>) {
-        let Stage::Found(Found { notification, defectors: Some(defectors) }) = &self.stage else {
+        let Stage::Found(Found { notification, defectors: Some(defectors), .. }) = &self.stage
+        else {
             return;
         };
 
@@ -667,7 +685,7 @@ impl Election {
         let unaware = others.filter(|voter| !knows(*voter));
         self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));
 
-        self.stage = Stage::Found(Found { notification: found, defectors: Some(BTreeSet::new()) });
+        self.stage = Stage::Found(Found::new(found));
         self.effects.push_back(Effect::Elected(vote));
     }
 }

@@ -11,11 +11,13 @@
 //! An id excludes a server from other ensembles only once it is committed, and only while that
 //! server has data.
 
+mod fork;
 mod state;
 mod text;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
+pub use self::fork::Fork;
 pub(crate) use self::state::IdentityState;
 pub use self::text::IdentityError;
 use crate::evidence::Evidence;
@@ -59,6 +61,8 @@ pub struct StoredIdentity {
     /// On a clone, the last epoch that the server has accepted. A later `currentEpoch` shows that a
     /// Java server has run on the files since.
     pub epoch: Epoch,
+    /// The last fork of the history in the files.
+    pub fork: Fork,
 }
 
 /// What a server tells others about its data. Java servers and older releases tell nothing.
@@ -66,6 +70,8 @@ pub struct StoredIdentity {
 pub struct IdentityReport {
     /// `None` if the server has no id.
     pub identity: Option<Identity>,
+    /// `None` from releases up to 0.2.0.
+    pub fork: Option<Fork>,
     /// False if the server has no transaction, and so nothing to lose.
     pub has_data: bool,
     /// True if the tree has no znode of a user.
@@ -74,12 +80,14 @@ pub struct IdentityReport {
     pub is_loading: bool,
     /// Only in the notifications of a server without a leader.
     pub evidence: Option<Evidence>,
-    /// Only from a leader, before its history: the last transaction of the learner's log that it
-    /// knows to be in its own, or [`Zxid::NONE`]. The learner keeps a copy of what follows.
+    /// Only from a leader, before its history: the last transaction of the learner's log that is in
+    /// its own, if it knows that. [`Zxid::NONE`] if the learner may have another history.
     pub shared: Option<Zxid>,
     /// Only from a leader: true if voters without data have elected it. Even a short tail of a
     /// learner may then have been acknowledged.
     pub may_lack_writes: bool,
+    /// True if the last digest from a leader has differed from the server's own.
+    pub is_disputed: bool,
 }
 
 impl IdentityReport {

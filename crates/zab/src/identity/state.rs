@@ -9,11 +9,13 @@ use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
-use super::{EnsembleId, ForeignServer, Identity, IdentityReport, StoredIdentity};
+use super::{EnsembleId, ForeignServer, Fork, Identity, IdentityReport, StoredIdentity};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct IdentityState {
     own: Option<Identity>,
+    /// It is stored with the id, so a server without one forgets it when it stops.
+    fork: Fork,
     /// The id that this server proposes if the ensemble has none.
     spare: EnsembleId,
     /// What the disk holds once it has caught up.
@@ -27,6 +29,8 @@ pub(crate) struct IdentityState {
     pub(crate) conflicts: BTreeMap<ServerId, (ForeignServer, bool)>,
     /// True if this server's tree has no znode of a user.
     pub(crate) is_blank: bool,
+    /// As in [`IdentityReport::is_disputed`].
+    pub(crate) is_disputed: bool,
     /// As in [`IdentityReport::may_lack_writes`], while this server leads.
     pub(crate) may_lack_writes: bool,
 }
@@ -40,12 +44,14 @@ impl IdentityState {
     ) -> IdentityState {
         let mut state = IdentityState {
             own: stored.map(|stored| stored.identity),
+            fork: stored.map(|stored| stored.fork).unwrap_or_default(),
             spare,
             stored,
             durable: stored.map(|stored| stored.identity.id),
             reports: BTreeMap::new(),
             conflicts: BTreeMap::new(),
             is_blank: false,
+            is_disputed: false,
             may_lack_writes: false,
         };
 
@@ -65,13 +71,35 @@ impl IdentityState {
         self.own.map(|own| own.id)
     }
 
+    pub(crate) fn fork(&self) -> Fork {
+        self.fork
+    }
+
+    /// Records that absent members may continue this history differently after this zxid.
+    pub(crate) fn record_fork(&mut self, after: Zxid, epoch: Epoch) {
+        // The spare id is random for each start, and a server leads each epoch only once.
+        self.fork = self.fork.next(self.spare.0 ^ u64::from(epoch.0), after);
+    }
+
+    /// See [`Fork::split_from`]. A server that reports no fork counts as having this one's.
+    pub(crate) fn split_from(&self, report: &IdentityReport) -> Option<Zxid> {
+        self.fork.split_from(report.fork?)
+    }
+
+    /// True if the reporting server has another id or fork, so that equal zxids prove nothing.
+    pub(crate) fn differs_from(&self, report: &IdentityReport) -> bool {
+        self.id() != report.id() || self.split_from(report).is_some()
+    }
+
     /// This server's report, if its log ends at `last`. Damaged files still belong to their id.
     pub(crate) fn report(&self, last: Zxid) -> IdentityReport {
         IdentityReport {
             identity: self.own,
+            fork: Some(self.fork),
             has_data: last > Zxid::ZERO || last == Zxid::NONE && self.own.is_some(),
             // Damaged files may have had any znodes.
             is_blank: last == Zxid::ZERO || self.is_blank && last != Zxid::NONE,
+            is_disputed: self.is_disputed,
             ..IdentityReport::default()
         }
     }
@@ -115,6 +143,8 @@ impl IdentityState {
 
     /// Takes the identity of a leader that this server may follow.
     pub(crate) fn follow(&mut self, leader: &IdentityReport, last: Zxid) {
+        self.fork = leader.fork.unwrap_or(self.fork);
+
         let is_bound = self.report(last).has_data && self.own.is_some_and(|it| it.is_committed);
         if is_bound || self.id() == leader.id() {
             self.merge(leader);
@@ -142,7 +172,7 @@ impl IdentityState {
     pub(crate) fn take_change(&mut self, accepted: Epoch) -> Option<Option<StoredIdentity>> {
         let next = self.own.map(|identity| {
             let epoch = if identity.is_clone { accepted } else { Epoch::ZERO };
-            StoredIdentity { identity, epoch }
+            StoredIdentity { identity, epoch, fork: self.fork }
         });
 
         let previous = core::mem::replace(&mut self.stored, next);

@@ -5,9 +5,9 @@
 //! committed=true
 //! joined=any
 //! ```
-//! A clone has an empty `joined` and `clone=true`. The file adds `epoch`, and a report `data`,
-//! `blank`, `loading`, `shared`, `incomplete` and `evidence.*`. Unknown keys are skipped, so that a
-//! later release can add some.
+//! A clone has an empty `joined` and `clone=true`. The file adds `epoch`, and `fork` if there has
+//! been one. A report adds `fork`, `data`, `blank`, `loading`, `shared`, `incomplete`, `disputed` and
+//! `evidence.*`. Unknown keys are skipped, so that a later release can add some.
 //!
 //! Releases up to 0.1.2 require `joined`, where they list the servers whose data needs no id.
 
@@ -16,7 +16,7 @@ use core::str::FromStr;
 
 use base::{Epoch, Zxid};
 
-use super::{EnsembleId, Identity, IdentityReport, StoredIdentity};
+use super::{EnsembleId, Fork, Identity, IdentityReport, StoredIdentity};
 use crate::evidence::Evidence;
 
 /// The key whose line is missing or invalid.
@@ -75,9 +75,26 @@ impl FromStr for Identity {
     }
 }
 
+impl fmt::Display for Fork {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "fork={},{},{}", self.id, self.parent, self.after.0)
+    }
+}
+
+fn parse_fork(text: &str) -> Option<Fork> {
+    let (id, rest) = find(text, "fork")?.split_once(',')?;
+    let (parent, after) = rest.split_once(',')?;
+    Some(Fork {
+        id: id.parse().ok()?,
+        parent: parent.parse().ok()?,
+        after: Zxid(after.parse().ok()?),
+    })
+}
+
 impl fmt::Display for StoredIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}epoch={}", self.identity, self.epoch.0)
+        writeln!(f, "{}epoch={}", self.identity, self.epoch.0)?;
+        if self.fork == Fork::default() { Ok(()) } else { write!(f, "{}", self.fork) }
     }
 }
 
@@ -85,7 +102,11 @@ impl FromStr for StoredIdentity {
     type Err = IdentityError;
 
     fn from_str(text: &str) -> Result<StoredIdentity, IdentityError> {
-        Ok(StoredIdentity { identity: text.parse()?, epoch: Epoch(value(text, "epoch")?) })
+        Ok(StoredIdentity {
+            identity: text.parse()?,
+            epoch: Epoch(value(text, "epoch")?),
+            fork: parse_fork(text).unwrap_or_default(),
+        })
     }
 }
 
@@ -93,6 +114,9 @@ impl fmt::Display for IdentityReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(identity) = &self.identity {
             write!(f, "{identity}")?;
+        }
+        if let Some(fork) = self.fork {
+            write!(f, "{fork}")?;
         }
 
         if self.is_blank {
@@ -103,6 +127,9 @@ impl fmt::Display for IdentityReport {
         }
         if self.may_lack_writes {
             writeln!(f, "incomplete=true")?;
+        }
+        if self.is_disputed {
+            writeln!(f, "disputed=true")?;
         }
 
         if let Some(shared) = self.shared {
@@ -123,11 +150,13 @@ impl FromStr for IdentityReport {
         let identity = find(text, "id").map(|_| text.parse()).transpose()?;
         Ok(IdentityReport {
             identity,
+            fork: parse_fork(text),
             has_data: value(text, "data")?,
             is_blank: find(text, "blank") == Some("true"),
             is_loading: find(text, "loading") == Some("true"),
             evidence: parse_evidence(text).ok(),
             may_lack_writes: find(text, "incomplete") == Some("true"),
+            is_disputed: find(text, "disputed") == Some("true"),
             shared: value(text, "shared").ok().map(Zxid),
         })
     }

@@ -329,6 +329,7 @@ impl Leader {
         }
 
         // The write of `currentEpoch` installs a restored snapshot, so it comes last.
+        self.record_fork(ctx);
         self.adopt_restore(history, ctx);
         self.found_ensemble(ctx);
         ctx.save_current_epoch(self.epoch);

@@ -25,6 +25,27 @@ impl Leader {
         }
     }
 
+    /// Records a fork if this leader may lack acknowledged writes, or is about to drop them for a
+    /// restore.
+    pub(super) fn record_fork<P>(&self, ctx: &mut Context<'_, P>) {
+        let is_restore = ctx.restore.is_some_and(|restore| restore.zxid.epoch() == self.epoch);
+        let may_lack_writes = ctx.identity.as_ref().is_some_and(|state| state.may_lack_writes);
+        if is_restore || may_lack_writes || self.needs_empty_java_voter(ctx) {
+            ctx.change_identity(|state| state.record_fork(self.initial, self.epoch));
+        }
+    }
+
+    /// A Java voter reports no evidence in the election, so only its ACKEPOCH shows that it is empty.
+    fn needs_empty_java_voter<P>(&self, ctx: &Context<'_, P>) -> bool {
+        let is_empty = self.learners.select(|learner| learner.last() <= Some(Zxid::ZERO));
+        let is_empty_java = |voter| is_empty(voter) && self.learners.report(voter).is_none();
+        let counts = |voter| self.epoch_acks.contains(&voter) && !is_empty_java(voter);
+
+        self.initial > Zxid::ZERO
+            && self.epoch_acks.iter().any(|voter| is_empty_java(*voter))
+            && !has_quorum(true, counts, ctx)
+    }
+
     /// Proposes or commits the id, if the learners' reports allow that.
     pub(crate) fn update_identity<P>(&mut self, ctx: &mut Context<'_, P>) {
         let Some(state) = ctx.identity.as_ref().filter(|_| self.is_leading()) else { return };

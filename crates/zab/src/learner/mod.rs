@@ -6,10 +6,11 @@
 //!   acknowledged (ZOOKEEPER-4643, 4646).
 //! - NEWLEADER is acknowledged before any later proposal (ZOOKEEPER-4685).
 //! - The leader's configuration is durable before `currentEpoch`, and is activated only at UPTODATE.
-//! - Data gets the leader's id only once it has become the leader's history.
+//! - Data gets the leader's id and fork only once it has become the leader's history.
 //! - A voter never joins an epoch older than its `acceptedEpoch`.
 
 mod follower;
+mod give_up;
 mod link;
 mod master;
 mod observer;
@@ -33,7 +34,6 @@ use crate::contract::{Effect, LeaderLostReason};
 use crate::epochs::Offer;
 use crate::history::{History, LogPosition};
 use crate::identity::{IdentityReport, IdentityState};
-use crate::overlap::Overlap;
 use crate::packet::{FailoverStatus, LearnerInfo, Packet};
 
 /// The learner's progress through the protocol.
@@ -119,8 +119,10 @@ pub(crate) struct Learner {
     shared: Option<Zxid>,
     /// The longest tail that counts as routine under this leader.
     in_flight_max: u32,
-    /// The leader's report, while this server's data has another id or none.
+    /// The leader's report, while this server's data has another fork, another id or none.
     deferred_identity: Option<Arc<IdentityReport>>,
+    /// Where the log ended when a DIFF or TRUNC began, if this server may reject what follows.
+    diff_start: Option<Zxid>,
 }
 
 impl Learner {
@@ -156,6 +158,7 @@ impl Learner {
             shared: None,
             in_flight_max: ctx.timing.in_flight_max,
             deferred_identity: None,
+            diff_start: None,
         }
     }
 
@@ -341,6 +344,7 @@ impl Learner {
         // Missing transactions come with their own COMMIT.
         self.committed = commit_point.min(history.last());
         self.diff_upto = commit_point;
+        self.diff_start = self.may_reject_diff(ctx).then(|| history.last());
     }
 
     fn handle_snap<P: Clone>(
@@ -373,6 +377,7 @@ impl Learner {
 
         // The log now ends before `to` if that is the start of an epoch.
         self.committed = history.last();
+        self.diff_start = self.may_reject_diff(ctx).then(|| history.last());
         ctx.effects.push_back(Effect::Truncate(history.position(self.committed)));
         Ok(())
     }
@@ -418,16 +423,21 @@ impl Learner {
     ) -> Result<(), LeaderLostReason> {
         self.link.knows_ids = true;
         self.shared = report.shared.or(self.shared);
-        if report.may_lack_writes {
-            // Even a short tail may have been acknowledged, so none is routine under this leader.
+
+        // Even a short tail may have been acknowledged then, so none is routine under this leader.
+        // A server without an id may merely have forgotten the fork.
+        let has_missed_fork = ctx.identity.as_ref().is_some_and(|state| {
+            state.id().is_some() && state.id() == report.id() && state.split_from(&report).is_some()
+        });
+        if report.may_lack_writes || has_missed_fork {
             self.in_flight_max = 0;
         }
 
-        let has_other_id = ctx.identity.as_ref().is_some_and(|state| {
-            state.report(history.last()).has_data && state.id() != report.id()
+        let may_differ = ctx.identity.as_ref().is_some_and(|state| {
+            state.report(history.last()).has_data && state.differs_from(&report)
         });
         let must_defer =
-            self.deferred_identity.is_some() || has_other_id && self.phase == Phase::AwaitingSync;
+            self.deferred_identity.is_some() || may_differ && self.phase == Phase::AwaitingSync;
 
         match self.phase {
             Phase::AwaitingLeaderInfo => check_identity(Some(&report), &self.link, history, ctx),
@@ -542,18 +552,6 @@ impl Learner {
     /// The request with which the next attempt begins, if this one cannot use the server's data.
     pub(crate) fn next_request(&self) -> SnapshotRequest {
         SnapshotRequest { epoch: self.link.epoch, shared: self.shared.unwrap_or(Zxid::NONE) }
-    }
-
-    /// Compares the history that a snapshot at `received` replaces with the leader's.
-    pub(crate) fn compare<P: Clone>(&self, replaced: &History<P>, received: Zxid) -> Overlap {
-        // Java leaders and older releases tell nothing. An epoch has one history, unless its zxids
-        // come from standalone runs or from two ensembles.
-        let epoch = replaced.last().epoch();
-        let is_same_epoch =
-            epoch == received.epoch() && epoch > Epoch::ZERO && self.deferred_identity.is_none();
-        let shared = self.shared.unwrap_or(if is_same_epoch { received } else { Zxid::NONE });
-
-        Overlap::of(replaced, shared, self.in_flight_max)
     }
 
     /// True from the leader's DIFF, TRUNC or SNAP until NEWLEADER is acknowledged.

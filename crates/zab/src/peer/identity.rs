@@ -34,6 +34,13 @@ impl<P: Clone> Peer<P> {
         }
     }
 
+    /// Sets [`IdentityReport::is_disputed`] for the next notifications.
+    pub fn set_disputed(&mut self, is_disputed: bool) {
+        if let Some(state) = &mut self.identity {
+            state.is_disputed = is_disputed;
+        }
+    }
+
     /// True if this server and one that knows ids do not have the same.
     #[must_use]
     pub fn has_other_id_than(&self, server: ServerId) -> bool {

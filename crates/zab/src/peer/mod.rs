@@ -186,6 +186,14 @@ impl<P: Clone> Peer<P> {
         learner.is_syncing().then_some(learner.link.leader)
     }
 
+    /// Where the log ended before the current DIFF, for as long as the caller may answer that with
+    /// [`Input::DiffMismatch`].
+    #[must_use]
+    pub fn rejectable_diff(&self) -> Option<Zxid> {
+        let Role::Learning(learner) = &self.role else { return None };
+        learner.rejectable_diff()
+    }
+
     /// True during an election, and during the backoff after it.
     #[must_use]
     pub fn is_looking(&self) -> bool {
@@ -383,6 +391,7 @@ impl<P: Clone> Peer<P> {
             Input::HistoryFull => self.handle_history_full(now_ms),
             Input::SnapshotReceived(snapshot) => self.handle_snapshot_received(snapshot),
             Input::Shutdown => self.handle_shutdown(now_ms),
+            Input::DiffMismatch(keep) => self.handle_diff_mismatch(now_ms, keep),
             Input::Resync => self.handle_resync(now_ms),
             Input::OracleAnswered(until_ms) => self.authorized_until_ms = until_ms,
             Input::Restore(zxid) => self.handle_restore(now_ms, zxid),

@@ -274,6 +274,33 @@ impl<P: Clone> Peer<P> {
         }
     }
 
+    /// A mismatch does not tell which tree is wrong. So this server takes the leader's only if the
+    /// voters that serve it without a mismatch are a quorum. Java servers report none.
+    pub(super) fn handle_diff_mismatch(&mut self, now_ms: i64, keep: Zxid) {
+        let agrees = |voter| {
+            self.last_report(voter).is_some_and(|report| {
+                report.is_none_or(|report| report.evidence.is_none() && !report.is_disputed)
+            })
+        };
+        let reason = if self.config().quorum.is_met(agrees) {
+            Some(LeaderLostReason::NeedsSnapshot)
+        } else {
+            // The leader's vote alone may have ended the election. The next one hears the others.
+            (self.failures == 0).then_some(LeaderLostReason::Disconnected)
+        };
+
+        self.try_with_role(now_ms, |role, history, ctx| {
+            let Role::Learning(learner) = role else { return Ok(()) };
+            let Some(reason) = reason else {
+                learner.tolerate_diff();
+                return Ok(());
+            };
+
+            learner.reject_diff(keep, history, ctx);
+            Err(ElectionCause::LeaderLost(reason))
+        });
+    }
+
     pub(super) fn handle_connected(&mut self, now_ms: i64, to: ServerId) {
         let snapshot_request = self.snapshot_request;
         self.with_role(now_ms, |role, history, ctx| {

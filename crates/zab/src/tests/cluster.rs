@@ -461,7 +461,7 @@ impl Cluster {
                     self.record_ping(id, &packet);
                     self.send(id, to, Frame::Packet(packet));
                 }
-                Effect::SendSnapshot { to, at, since } => {
+                Effect::SendSnapshot { to, at, since, .. } => {
                     let mut state = server.state.clone();
                     assert!(state.last().is_none_or(|(last, _)| *last <= at), "{at}: {state:?}");
                     truncate(&mut state, at);

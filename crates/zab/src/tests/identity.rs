@@ -27,12 +27,12 @@ const OLDER: (u32, &[(i64, i64)]) = (1, &[(1, 1)]);
 
 fn stored(is_committed: bool) -> Option<StoredIdentity> {
     let identity = Identity { id: OTHER, is_committed, is_clone: false };
-    Some(StoredIdentity { identity, epoch: Epoch::ZERO })
+    Some(StoredIdentity { identity, epoch: Epoch::ZERO, fork: crate::Fork::default() })
 }
 
 fn cloned() -> Option<StoredIdentity> {
     let identity = Identity { id: OTHER, is_committed: true, is_clone: true };
-    Some(StoredIdentity { identity, epoch: Epoch::MAX })
+    Some(StoredIdentity { identity, epoch: Epoch::MAX, fork: crate::Fork::default() })
 }
 
 impl Run {

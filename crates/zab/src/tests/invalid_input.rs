@@ -68,6 +68,11 @@ fn any_report(prng: &mut Prng) -> Arc<IdentityReport> {
     let identity = Identity { id, is_committed, is_clone: prng.one_in(8) };
     Arc::new(IdentityReport {
         identity: prng.one_in(2).then_some(identity),
+        fork: prng.one_in(4).then(|| crate::Fork {
+            id: 1,
+            parent: 0,
+            after: Zxid(prng.bits().cast_signed()),
+        }),
         has_data: prng.one_in(4),
         is_blank: prng.one_in(4),
         shared: prng.one_in(2).then(|| Zxid(prng.bits().cast_signed() >> prng.below(64))),

@@ -9,6 +9,7 @@ mod curator;
 mod deployments;
 mod digests;
 mod failover;
+mod given_up;
 mod handshakes;
 mod heavy_clients;
 mod identity;

@@ -1,7 +1,8 @@
 //! A seeded walk of an operator's steps on three to five members, some of them Apache's.
 //!
 //! No step takes more than the ensemble can spare. So no member may ever serve without an
-//! acknowledged write, and service must return unaided.
+//! acknowledged write, and service must return unaided. No member may report lost writes, or pile up
+//! copies of its files.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,6 +15,7 @@ use compat::ensemble::{Change, Ensemble, Id};
 use compat::{JAVA, Kind, workspace};
 use wire::CreateMode;
 
+use crate::given_up::routine_copies;
 use crate::names;
 use crate::restores::copy_data;
 
@@ -24,6 +26,9 @@ const FULL_WALKS: u64 = 20;
 
 /// The most writes between two steps. Two steps then often exceed the history in memory.
 const WRITES_MAX: u64 = 600;
+
+/// The size of each write of a burst.
+const BURST_BYTES: usize = 8 << 10;
 
 #[derive(Clone, Copy, Debug)]
 enum Step {
@@ -38,9 +43,11 @@ enum Step {
     Reconfigure,
     /// Restarts a member as the other implementation.
     Swap,
+    /// Keeps a member down for so many writes that it needs a snapshot.
+    Burst,
 }
 
-const STEPS: [Step; 9] = [
+const STEPS: [Step; 10] = [
     Step::Stop,
     Step::Kill,
     Step::RestartAll,
@@ -50,6 +57,7 @@ const STEPS: [Step; 9] = [
     Step::DeleteByAge,
     Step::Reconfigure,
     Step::Swap,
+    Step::Burst,
 ];
 
 struct Walk {
@@ -131,6 +139,10 @@ impl Walk {
                 self.running().into_iter().try_for_each(|id| self.delete_old(id))?
             }
             Step::Reconfigure => self.reconfigure(id)?,
+            Step::Burst => {
+                self.take_down(id, true)?;
+                self.write_burst()?;
+            }
             Step::Swap => {
                 let is_java = matches!(self.ensemble[id].kind(), Kind::Java(_));
                 self.ensemble[id].terminate()?;
@@ -233,6 +245,15 @@ impl Walk {
         session.close()
     }
 
+    /// Logs far more than the tree holds, so that no leader sends it as a DIFF.
+    fn write_burst(&mut self) -> Result<()> {
+        self.check_running()?;
+        let id = self.any_running();
+        let mut session = self.ensemble.session(id)?;
+        (0..WRITES_MAX).try_for_each(|_| session.set_data("/n0", &[0; BURST_BYTES]).map(drop))?;
+        session.close()
+    }
+
     /// Starts the stopped members, and waits until every member has every write.
     fn catch_up(&mut self) -> Result<()> {
         let down = Vec::from_iter(std::mem::take(&mut self.down));
@@ -246,6 +267,11 @@ impl Walk {
             let tree = self.ensemble.read(id)?;
             let lost = self.acknowledged.iter().find(|path| !tree.contains_key(*path));
             ensure!(lost.is_none(), "server {id} serves without {lost:?}");
+
+            let server = &self.ensemble[id];
+            let alarms = names(&server.files(), "replaced.unserved-after.")?;
+            let copies = routine_copies(server)?;
+            ensure!(alarms.is_empty() && copies.len() <= 2, "server {id}: {alarms:?} {copies:?}");
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ use rustix::process::Signal;
 use wire::CreateMode;
 
 use crate::changes::move_peer_ports;
+use crate::cluster_command::Operator;
 use crate::support::{
     assert_present, assert_settled, leave_pending, signal, three_of, write_through,
 };
@@ -81,4 +82,27 @@ fn our_joiners_elect_with_a_java_voter_that_restarts_during_their_change() -> Re
     let config = ensemble.wait_for_config(1, |config| config.ids() == [1, 2, 3])?;
     assert_settled(&ensemble, &[1, 2, 3], &config)?;
     assert_present(&ensemble, &[1, 2, 3], &written)
+}
+
+/// ZooKeeper 3.9 cannot parse a secure port, neither in a proposal nor later in a DIFF.
+#[test]
+fn java_rejoins_once_a_secure_port_is_removed() -> Result<()> {
+    let ours = Kind::rookeeper();
+    let mut ensemble = three_of([&JAVA, &ours, &ours], |_, settings| settings)?;
+    let secure = format!("{};{}", ensemble.observer(4), Ports::free().client);
+    Operator::new(ensemble.addrs(&[3])).expect(&format!("add {secure}"), 1, "server 1 runs 3.9")?;
+
+    // The first time, the leader has the changes in memory, and the second time on disk.
+    for writes in [0, 600] {
+        write_through(&ensemble, &[1])?;
+        ensemble.kill(&[1])?;
+        ensemble.reconfig(3, &Change::add(std::slice::from_ref(&secure)))?;
+        let undone = ensemble.reconfig(3, &Change::remove(&[4]))?;
+
+        let mut session = ensemble.session(3)?;
+        (0..writes).try_for_each(|_| session.set_data("/", b"").map(drop))?;
+        ensemble[1].restart()?;
+        assert_settled(&ensemble, &[1, 2, 3], &undone)?;
+    }
+    Ok(())
 }

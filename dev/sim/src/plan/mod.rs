@@ -202,6 +202,7 @@ impl Plan {
         let has_short_history =
             self.failover == Failover::On && Prng::new(self.seed ^ 0x7368_6f72).one_in(4);
         Profile {
+            force_sync: true,
             capacity: self.capacity(),
             has_short_history: has_short_history || self.forces_snapshots,
             forces_snapshots: self.forces_snapshots,

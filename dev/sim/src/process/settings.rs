@@ -63,6 +63,8 @@ pub(crate) struct Profile {
     pub(crate) sasl: Option<SaslPolicy>,
     pub(crate) log_bytes_max: Option<u64>,
     pub(crate) has_autopurge: bool,
+    /// `forceSync`.
+    pub(crate) force_sync: bool,
     pub(crate) ticks: Ticks,
     /// `rookeeper.keeperExtensions`.
     pub(crate) has_keeper: bool,
@@ -78,6 +80,7 @@ impl Profile {
         sasl: None,
         log_bytes_max: None,
         has_autopurge: true,
+        force_sync: true,
         ticks: Ticks::SHORT,
         has_keeper: false,
         has_waits: false,
@@ -97,6 +100,7 @@ pub(super) fn settings(
         sasl,
         log_bytes_max,
         has_autopurge,
+        force_sync,
         ticks,
         has_keeper,
         ..
@@ -145,11 +149,12 @@ pub(super) fn settings(
             tail_entries_max: topology
                 .map_or(0, |_| if has_short_history { 2 } else { RETAINED_ENTRIES }),
             tail_bytes_max: 1 << 20,
+            force_sync,
             purge_retain: has_autopurge.then_some(3),
             ..RecoveryOptions::default()
         },
         disk: DiskSettings {
-            log: LogOptions { preallocate_bytes: 64 << 10, force_sync: true },
+            log: LogOptions { preallocate_bytes: 64 << 10, force_sync },
             log_bytes_max,
             snap_count: Some(SNAP_COUNT),
             snap_bytes_max: None,

@@ -48,7 +48,7 @@ pub(crate) enum HostEffect {
     Connect(ServerId, Attempt),
     Send(PeerLink, PeerMessage),
     /// Brings a learner, whose log may end at the zxid, up to the snapshot.
-    SyncLearner(Option<PeerLink>, Option<Zxid>, LiveSnapshot),
+    SyncLearner(Option<PeerLink>, Option<Zxid>, Option<Box<node::zab::Comparison>>, LiveSnapshot),
     /// Sends a learner the log after the first zxid, up to the second.
     SendLog(PeerLink, Zxid, Zxid),
     Close(PeerLink),
@@ -138,9 +138,14 @@ impl Shell for SimShell {
                 self.effects
                     .extend(self.links.get(to).map(|link| HostEffect::Send(*link, message)));
             }
-            Effect::SendSnapshot { to, since, view, .. } => {
+            Effect::SendSnapshot { to, since, comparison, view, .. } => {
                 let (snapshot, link) = (LiveSnapshot::new(&self.shared, *view), self.links.get(to));
-                self.effects.push_back(HostEffect::SyncLearner(link.copied(), since, snapshot));
+                self.effects.push_back(HostEffect::SyncLearner(
+                    link.copied(),
+                    since,
+                    comparison,
+                    snapshot,
+                ));
             }
             Effect::SendLog { to, since, upto } => {
                 self.effects
@@ -156,6 +161,7 @@ impl Shell for SimShell {
             | Effect::StartServing(..)
             | Effect::MembershipChanged(_)
             | Effect::ForeignServer(_)
+            | Effect::DiffRejected(_)
             | Effect::RestoreEnded(_)
             | Effect::AwaitingQuorum { .. } => self.effects.push_back(HostEffect::Core(effect)),
             Effect::DropTree(_) => {}

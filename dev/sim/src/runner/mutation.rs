@@ -89,6 +89,9 @@ const DIRECTED_MUTANTS: &[Mutant] = &[
     Mutant::UnreadLeaderSuspected,
     Mutant::OutageBlamedOnLeader,
     Mutant::LagClosesConnections,
+    Mutant::DiffUnchecked,
+    Mutant::ForkIgnored,
+    Mutant::UnknownEpochIsLost,
     // The recipes also read the clock, which hides it from programs that hold a lock only briefly.
     Mutant::LossOverlooked,
 ];

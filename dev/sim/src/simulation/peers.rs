@@ -266,8 +266,8 @@ impl Simulation {
                         PeerEvent::Message(server, link, message),
                     );
                 }
-                Some(HostEffect::SyncLearner(Some(link), since, snapshot)) => {
-                    self.sync_learner(link, since, snapshot);
+                Some(HostEffect::SyncLearner(Some(link), since, comparison, snapshot)) => {
+                    self.sync_learner(link, since, comparison, snapshot);
                 }
                 Some(HostEffect::SendLog(link, since, upto)) => self.send_log(link, since, upto),
                 Some(HostEffect::SyncLearner(None, ..)) => {}
@@ -305,6 +305,7 @@ impl Simulation {
     fn run_effect(&mut self, server: usize, effect: Effect) {
         match effect {
             Effect::Notify(to, vote) => self.notify(server, to, vote),
+            Effect::DiffRejected(_) => self.check_may_diverge(server, "rejects a DIFF"),
             Effect::RestoreEnded(outcome) => {
                 self.notice(server, Notice::RestoreEnded(outcome));
                 self.on_restore_ended(server, outcome);

@@ -17,18 +17,23 @@ impl Simulation {
         &mut self,
         link: PeerLink,
         since: Option<Zxid>,
+        comparison: Option<Box<node::zab::Comparison>>,
         mut snapshot: LiveSnapshot,
     ) {
         let (learner, leader) = link.hosts;
         let Some(process) = &self.hosts[leader].process else { return };
         let (at, mut bytes) = (snapshot.view().last_zxid(), Vec::new());
         if let Some(since) = since.filter(|_| !self.profile.forces_snapshots)
-            && let Ok(Some(start)) = process.shell.shared.find_diff(since, at, &|_| true)
+            && let Ok(Some(start)) = process.shell.shared.find_diff(since, at, &|_, _| true)
         {
             self.peers.log_cursors.insert(link.number, start);
             self.send_to_learner(link, Packet::Diff(at));
             self.send_log(link, since, at);
         } else if send_snapshot(&mut snapshot, &mut bytes).is_ok() {
+            let shared = &process.shell.shared;
+            if let Some(verdict) = comparison.and_then(|it| shared.compare_with_log(&it)) {
+                self.send_to_learner(link, verdict);
+            }
             self.send_to_learner(link, Packet::Snap(at));
             self.send_to_peer(leader, learner, PeerEvent::Snapshot(leader, link, bytes));
             self.end_transfer(link);

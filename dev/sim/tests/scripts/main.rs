@@ -8,6 +8,7 @@ mod files;
 mod log;
 mod runner;
 mod syntax;
+mod walks;
 
 fn main() -> std::process::ExitCode {
     // While there is only one subscriber, tracing asks the thread that first reaches a log line
@@ -16,6 +17,6 @@ fn main() -> std::process::ExitCode {
 
     rookeeper_scripts::golden::main_with::<runner::ScriptRunner>(
         env!("CARGO_MANIFEST_DIR"),
-        disks::trials(),
+        disks::trials().into_iter().chain(walks::trials()).collect(),
     )
 }

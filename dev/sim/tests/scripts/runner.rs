@@ -59,7 +59,7 @@ impl ScriptRunner {
         runner
     }
 
-    fn cluster(&mut self) -> &mut ScriptedCluster {
+    pub fn cluster(&mut self) -> &mut ScriptedCluster {
         self.cluster.as_mut().expect("a script begins with `ensemble` or `start`")
     }
 
@@ -167,6 +167,14 @@ impl ScriptRunner {
             ("snapshot", []) => cluster.snapshot(host).unwrap(),
             ("fault", words) => cluster.inject(host, fault(words)),
             ("status", []) => return vec![cluster.status(host)],
+            ("kept", []) => {
+                let verdict = match cluster.kept_history(host).map(|kept| kept.lost_after) {
+                    None => "nothing",
+                    Some(None) => "a copy",
+                    Some(Some(_)) => "lost writes",
+                };
+                return vec![verdict.into()];
+            }
             ("obstacle", []) => {
                 let cause = cluster.obstacle(host).map(engine::explain_obstacle);
                 return vec![cause.unwrap_or_else(|| "none".into())];

@@ -5,7 +5,7 @@ use node::LocalSessions;
 use rookeeper_scripts::command::Words;
 use sim::{ScriptedCluster, ServerConfig};
 
-const SETTINGS: [&str; 14] = [
+const SETTINGS: [&str; 16] = [
     "keeper",
     "smallQueues",
     "usualTiming",
@@ -17,6 +17,8 @@ const SETTINGS: [&str; 14] = [
     "failover",
     "observerMasters",
     "shortHistory",
+    "logDiff",
+    "forceSync",
     "readOnly",
     "localSessions",
     "epochTxns",
@@ -80,6 +82,8 @@ pub fn config(own: usize, words: &[String]) -> ServerConfig {
         has_failover: switch("failover", true),
         has_observer_masters: switch("observerMasters", false),
         has_short_history: switch("shortHistory", false),
+        forces_snapshots: !switch("logDiff", true),
+        force_sync: switch("forceSync", true),
         has_autopurge: switch("autopurge", true),
         has_usual_timing: switch("usualTiming", false),
         has_small_queues: switch("smallQueues", false),

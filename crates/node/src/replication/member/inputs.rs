@@ -61,7 +61,7 @@ impl QuorumMember {
             DiskEvent::CurrentEpochSaved(epoch) => Input::CurrentEpochSaved(epoch),
             DiskEvent::IdentitySaved(id) => Input::IdentitySaved(id),
             DiskEvent::MembershipSaved => return self.activation.record_saved(),
-            DiskEvent::Reloaded(tree) => return self.handle_reloaded(tree),
+            DiskEvent::Reloaded(tree) => return self.handle_reloaded(role, now, tree),
         };
         self.handle_zab_input(role, now, input);
     }
@@ -80,6 +80,9 @@ impl QuorumMember {
         } else {
             self.on_3_4.remove(&from);
         }
+
+        // The reply tells a returning member whether to trust this one's leader.
+        self.peer.set_disputed(self.digests.is_disputing());
 
         // ZAB needs the sender's ensemble first, or it could count the vote of a foreign server.
         self.update_blank(tree);
@@ -160,9 +163,12 @@ impl QuorumMember {
             && self.peer.followed_leader().is_none()
         {
             self.leader_capabilities = announced.intersection(Capabilities::SUPPORTED);
-        } else if let Packet::Proposal(_, entry) = &packet
+        } else if let Packet::Proposal(zxid, entry) = &packet
             && self.peer.syncs_with() == Some(from)
         {
+            if !self.check_diff(role, Some(tree), now, Some((*zxid, entry))) {
+                return;
+            }
             self.record_synced_entry(role, now, entry.len());
         }
 
@@ -187,7 +193,10 @@ impl QuorumMember {
         self.synced_bytes += entry_bytes;
 
         let Retention { count, bytes } = self.peer.history().retention();
-        if self.synced_entries > count || self.synced_bytes > bytes / 4 {
+        let is_full = self.synced_entries > count || self.synced_bytes > bytes / 4;
+
+        // A committed transaction could no longer be rejected.
+        if is_full && !self.awaits_diff_check() {
             self.handle_zab_input(role, now, Input::HistoryFull);
         }
     }

@@ -8,16 +8,18 @@
 //! - Consecutive appends are batched, and flushed before any other disk operation.
 //! - A message queued for a link is never sent on the link that replaces it.
 
+mod diff_check;
 mod inputs;
 mod resync;
 mod tree_stage;
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{Capabilities, Epoch, Now, ServerId, Zxid, mutant};
-use tree::Tree;
+use tree::{DigestForecast, Tree};
 use zab::{
     ConfigState, InitialState, Input, LogPosition, Membership, Packet, Peer, QuorumConfig,
     ReconfigRules, TreeDigest,
@@ -96,6 +98,8 @@ pub(crate) struct QuorumMember {
     first_tree: Option<TreeDigest>,
     /// The voters whose last FOLLOWERINFO had a tree of this server's history.
     matching_voters: BTreeSet<ServerId>,
+    /// The state of the check of the current DIFF, once that has begun.
+    forecast: Option<Box<DigestForecast>>,
     tree_stage: TreeStage,
     /// The number and the size of the transactions that the current synchronization has brought.
     synced_entries: usize,
@@ -156,6 +160,7 @@ impl QuorumMember {
             reported_tree: None,
             first_tree: None,
             matching_voters: BTreeSet::new(),
+            forecast: None,
             tree_stage: TreeStage::Loaded,
             synced_entries: 0,
             synced_bytes: 0,
@@ -225,7 +230,7 @@ impl QuorumMember {
         }
 
         self.queue.retain(|queued| {
-            let (Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, _)))
+            let (Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, ..)))
             | Queued::Send(to, _)
             | Queued::Shell(Effect::Disconnect(to, _) | Effect::SendLog { to, .. })) = queued
             else {
@@ -288,6 +293,7 @@ impl QuorumMember {
 
         self.epoch_start = epoch.start_zxid();
         self.digests.handle_epoch_established();
+        self.forecast = None;
 
         // Until now the tree may have had uncommitted transactions, which no snapshot may contain
         // (ZOOKEEPER-1549).
@@ -328,8 +334,8 @@ impl QuorumMember {
 
                 Zab::Commit(zxid) if self.apply_to_staged(zxid) => continue,
                 Zab::Commit(zxid) => Queued::Apply(ApplyStep::Commit(zxid)),
-                Zab::SendSnapshot { to, since, .. } => {
-                    Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, since)))
+                Zab::SendSnapshot { to, since, comparison, .. } => {
+                    Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, since, comparison)))
                 }
                 Zab::Truncate(to) => Queued::Apply(ApplyStep::Tree(TreeStep::Truncate(to))),
                 Zab::ReceiveSnapshot(at) => {

@@ -10,11 +10,11 @@ use zab::{Input, LearnerInfo, Packet, TreeCheck};
 use super::QuorumMember;
 use crate::replication::digests::Electorate;
 use crate::replication::divergence::{check_tree, reported_digest};
-use crate::replication::{DigestReport, Effect, PeerMessage, Role};
+use crate::replication::{DigestReport, Effect, PeerMessage, Role, lists_secure_port};
 
 impl QuorumMember {
-    /// Begins discovery on a new link to a leader. The tree is reported unless it is known to be of
-    /// that leader's ensemble.
+    /// Begins discovery on a new link to a leader. A tree that ends at the start of an epoch can
+    /// cost a snapshot, so it is not reported if it is known to be of that leader's ensemble.
     pub(super) fn handle_connected(
         &mut self,
         role: &mut Role,
@@ -24,10 +24,12 @@ impl QuorumMember {
     ) {
         if self.has_tree() {
             let is_in_doubt = !self.digests.has_matched() || self.peer.has_other_id_than(leader);
-            self.reported_tree = reported_digest(tree).filter(|_| is_in_doubt);
+            self.reported_tree =
+                reported_digest(tree).filter(|it| is_in_doubt || it.zxid.counter() > 0);
         }
         self.update_blank(tree);
 
+        self.forecast = None;
         self.synced_entries = 0;
         self.synced_bytes = 0;
         self.handle_zab_input(role, now, Input::Connected(leader));
@@ -58,8 +60,9 @@ impl QuorumMember {
         let is_replaced = differs && (is_restored || self.is_confirmed_without(role, from));
         info.check = check.filter(|_| is_replaced || !differs).unwrap_or_default();
 
-        // A member on 3.4 gets a snapshot, because it may be unable to read the log.
-        if self.on_3_4.contains(&from) {
+        // A Java member gets a snapshot in place of transactions that it may be unable to read.
+        let is_java = info.identity.is_none();
+        if self.on_3_4.contains(&from) || is_java && self.retains_removed_secure_port() {
             info.check = TreeCheck::Suspect;
         }
 
@@ -68,6 +71,14 @@ impl QuorumMember {
         if is_replaced {
             self.push_effect(Effect::Send(from, PeerMessage::Resync));
         }
+    }
+
+    /// True if the history in memory has a server line with a secure port, and the current
+    /// configuration has none.
+    fn retains_removed_secure_port(&self) -> bool {
+        let config = self.peer.config();
+        let mut before = self.peer.history().between(Zxid::ZERO, config.version);
+        !config.has_secure_port() && before.any(|(_, entry)| lists_secure_port(entry))
     }
 
     fn electorate(&self) -> Electorate<'_> {

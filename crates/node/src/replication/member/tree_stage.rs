@@ -11,7 +11,7 @@ use core::mem;
 use base::{Epoch, Now, ServerId, Zxid, mutant};
 use tree::Tree;
 use wire::LogEntry;
-use zab::{ElectionCause, Input, LeaderLostReason, LogPosition, Overlap};
+use zab::{Comparison, ElectionCause, Input, LeaderLostReason, LogPosition, Overlap};
 
 use super::QuorumMember;
 use crate::replication::divergence::{epoch_start_digest, is_blank};
@@ -52,7 +52,9 @@ impl QuorumMember {
 
     pub(crate) fn run_tree_step(&mut self, tree: &mut Tree, now: Now, step: TreeStep) {
         match step {
-            TreeStep::SendSnapshot(to, since) => self.send_snapshot(tree, to, since),
+            TreeStep::SendSnapshot(to, since, comparison) => {
+                self.send_snapshot(tree, to, since, comparison)
+            }
             TreeStep::Truncate(to) => self.truncate_log(tree, to),
             TreeStep::ReceiveSnapshot(position) => {
                 // A member without a database has an empty tree, and no files to reload it from.
@@ -69,7 +71,13 @@ impl QuorumMember {
         }
     }
 
-    fn send_snapshot(&mut self, tree: &mut Tree, to: ServerId, since: Option<Zxid>) {
+    fn send_snapshot(
+        &mut self,
+        tree: &mut Tree,
+        to: ServerId,
+        since: Option<Zxid>,
+        comparison: Option<Box<Comparison>>,
+    ) {
         if self.peer.has_standalone_writes() && !self.peer.is_observer_master() {
             // The learner may have other writes under the same zxids, so it keeps its files.
             self.push_effect(Effect::Send(to, PeerMessage::Resync));
@@ -78,7 +86,7 @@ impl QuorumMember {
         let is_in_epoch =
             self.peer.serving_epoch().is_some_and(|epoch| tree.last_zxid() > epoch.start_zxid());
         let view = Box::new(tree.view());
-        self.push_effect(Effect::SendSnapshot { to, since, is_in_epoch, view });
+        self.push_effect(Effect::SendSnapshot { to, since, comparison, is_in_epoch, view });
     }
 
     fn truncate_log(&mut self, tree: &mut Tree, to: LogPosition) {
@@ -185,9 +193,12 @@ impl QuorumMember {
         }
     }
 
-    pub(super) fn handle_reloaded(&mut self, tree: Box<Tree>) {
+    pub(super) fn handle_reloaded(&mut self, role: &mut Role, now: Now, tree: Box<Tree>) {
         assert!(matches!(self.tree_stage, TreeStage::Reloading), "the tree is reloaded unasked");
         self.tree_stage = TreeStage::Reloaded { tree };
+
+        // The DIFF after a TRUNC has been logged meanwhile, and the disk reports that next.
+        self.check_diff(role, None, now, None);
     }
 
     /// False while an empty tree stands in for the freed one.
@@ -222,10 +233,13 @@ impl QuorumMember {
         // ZAB compares zxids, which prove nothing about such a tree.
         let may_differ = self.digests.is_resyncing() || self.may_be_restored();
         match self.peer.replaced_overlap() {
-            Overlap::Contained | Overlap::InFlightAfter(_) if may_differ => Overlap::Unknown,
+            Overlap::Contained | Overlap::InFlightAfter(_) | Overlap::Unreported if may_differ => {
+                Overlap::Unknown
+            }
             overlap @ (Overlap::Contained
             | Overlap::InFlightAfter(_)
             | Overlap::LostAfter(_)
+            | Overlap::Unreported
             | Overlap::Unknown) => overlap,
         }
     }

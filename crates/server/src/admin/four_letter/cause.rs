@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use engine::KeptHistory;
+use storage::ReplacedFiles;
 
 use crate::admin::status::StatusCollector;
 
@@ -36,7 +36,7 @@ pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> String
     lines.concat()
 }
 
-fn explain_kept(kept: KeptHistory, now_ms: i64) -> Option<String> {
+fn explain_kept(kept: ReplacedFiles, now_ms: i64) -> Option<String> {
     const ADVICE: &str = "remove those files once you do not need them";
     if let Some(after) = kept.lost_after {
         return Some(format!(

@@ -8,12 +8,16 @@
 //! - Transactions are queued for a learner only from its last transfer on.
 //! - A further transfer has only committed transactions.
 
+use alloc::boxed::Box;
+
 use base::{ServerId, Zxid, mutant};
 
 use super::{Feed, LearnerProgress, LearnerSet};
 use crate::context::Context;
 use crate::contract::Effect;
 use crate::history::{History, SyncMode};
+use crate::identity::IdentityReport;
+use crate::overlap::Comparison;
 use crate::packet::{Packet, PingSeq};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -25,15 +29,51 @@ pub(super) struct Transfer {
 }
 
 impl LearnerProgress {
-    /// The value of [`IdentityReport::shared`](crate::IdentityReport::shared). There is none for a
-    /// learner that asks for a snapshot, because it does not say where its log ends.
+    /// Stops trusting the learner's zxids after a fork, unless its digest vouches for its whole log.
+    fn record_split(&mut self, after: Zxid) {
+        let is_proven = self.has_matching_tree && self.tree.map(|tree| tree.zxid) == self.last;
+        if !is_proven && self.last > Some(after.max(Zxid::ZERO)) {
+            self.split_after = Some(after);
+        }
+    }
+
+    /// True if the learner's zxids may name other transactions than this server's.
+    fn may_differ(&self) -> bool {
+        self.has_other_history || self.split_after.is_some()
+    }
+
+    /// The value of [`IdentityReport::shared`]. There is none for a learner that asks for a
+    /// snapshot, because it does not say where its log ends.
     fn last_shared<P: Clone>(&self, history: &History<P>) -> Option<Zxid> {
         if self.has_other_history {
             return Some(Zxid::NONE);
         }
 
         let last = self.last.filter(|last| *last != Zxid::NONE)?;
-        Some(history.last_shared(last).unwrap_or(Zxid::NONE))
+        let shared = history.last_shared(last);
+        let Some(after) = self.split_after else { return shared };
+
+        // After a fork, a zxid that this server lacks still proves a loss. One that it has proves
+        // nothing.
+        Some(shared.filter(|shared| *shared < last).map_or(Zxid::NONE, |shared| shared.min(after)))
+    }
+
+    /// The comparison that can tell more than the zxids have.
+    fn comparison<P: Clone>(
+        &self,
+        history: &History<P>,
+        ctx: &Context<'_, P>,
+    ) -> Option<Box<Comparison>> {
+        let tree = self.tree.filter(|tree| Some(tree.zxid) == self.last && tree.digest != 0)?;
+        let is_lacking = history.last_shared(tree.zxid).is_some_and(|shared| shared < tree.zxid);
+        if is_lacking || self.has_other_history && self.split_after.is_none() {
+            return None;
+        }
+
+        // Without a fork, another digest may also mean a corrupt tree, and so proves no loss.
+        let shared = Some(self.split_after.unwrap_or(Zxid::NONE));
+        let report = IdentityReport { shared, ..ctx.leader_report() };
+        Some(Box::new(Comparison { tree, report }))
     }
 
     /// Sends DIFF or TRUNC, and returns the zxid after which the in-memory history continues.
@@ -46,11 +86,8 @@ impl LearnerProgress {
         ctx: &mut Context<'_, P>,
     ) -> Option<Zxid> {
         let last = self.last?;
-        let mode = if self.has_other_history {
-            SyncMode::Snap
-        } else {
-            history.sync_mode(last, commit_point)
-        };
+        let mode =
+            if self.may_differ() { SyncMode::Snap } else { history.sync_mode(last, commit_point) };
         mutant!(
             DiffInsteadOfTrunc,
             let mode = if let SyncMode::Trunc(to) = mode { SyncMode::Diff(to) } else { mode }
@@ -84,9 +121,10 @@ impl LearnerProgress {
         self.catch_up_ping = Some(PingSeq::MAX);
 
         let at = history.applied();
-        let is_prefix = !self.has_other_history && history.may_have_logged(last);
+        let is_prefix = !self.may_differ() && history.may_have_logged(last);
         let since = is_prefix.then_some(last);
-        ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since });
+        let comparison = self.comparison(history, ctx);
+        ctx.effects.push_back(Effect::SendSnapshot { to: server, at, since, comparison });
 
         // The tree lacks the log's later transactions, so they must follow it (ZOOKEEPER-3104).
         mutant!(SnapOmitsLaterTxns, let at = history.last());
@@ -177,14 +215,20 @@ impl LearnerSet {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) {
-        let Some(&learner) = self.learners.get(&server) else { return };
+        let Some(learner) = self.learners.get_mut(&server) else { return };
         if learner.last.is_none() || learner.sent_upto.is_some() {
             return;
         }
 
         // Before the learner gives up any history, it must know how much of it this server shares.
         if learner.transfer.is_none() {
-            self.enroll(server, learner.last_shared(history), ctx);
+            let identities = ctx.identity.as_ref().zip(self.reports.get(&server));
+            if let Some(after) = identities.and_then(|(own, report)| own.split_from(report)) {
+                learner.record_split(after);
+            }
+
+            let shared = learner.last_shared(history);
+            self.enroll(server, shared, ctx);
         }
 
         let Some(learner) = self.learners.get_mut(&server) else { return };

@@ -24,7 +24,9 @@ use crate::context::Context;
 use crate::contract::PeerFault;
 use crate::detector::{LagWatch, is_learner_unheard};
 use crate::identity::{Identity, IdentityReport};
-use crate::packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck};
+use crate::packet::{
+    FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest,
+};
 
 /// The connected learners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -79,6 +81,10 @@ pub(crate) struct LearnerProgress {
     /// True if the learner's zxids name other transactions than this server's: they come from its
     /// own standalone run or from data with another id, or its tree has diverged.
     has_other_history: bool,
+    /// Set if the learner's log goes beyond this zxid, at which a fork may separate it from this one.
+    split_after: Option<Zxid>,
+    /// The tree that the learner has reported.
+    tree: Option<TreeDigest>,
     /// True if the learner's digest has shown its tree to be a state of this server's history.
     has_matching_tree: bool,
     /// The last transfer, until the learner is sent the rest of its history.
@@ -241,6 +247,7 @@ impl LearnerSet {
             accepted: info.accepted,
             feed,
             has_other_history,
+            tree: info.tree,
             has_matching_tree: info.check == TreeCheck::Matches,
             last_seen_ms: ctx.now_ms,
             supports_failover: info.supports_failover,

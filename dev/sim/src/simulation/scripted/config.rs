@@ -24,6 +24,10 @@ pub struct ServerConfig {
     pub has_observer_masters: bool,
     /// True if even a short absence of a learner takes a snapshot.
     pub has_short_history: bool,
+    /// True if no DIFF is read from the log on disk.
+    pub forces_snapshots: bool,
+    /// `forceSync`.
+    pub force_sync: bool,
     /// True if the server purges its old files itself.
     pub has_autopurge: bool,
     /// True for `tickTime=2000`, `syncLimit=5` and `initLimit=10`.
@@ -71,6 +75,8 @@ impl ServerConfig {
             capacity,
             has_short_history,
             has_autopurge,
+            forces_snapshots: self.forces_snapshots,
+            force_sync: self.force_sync,
             ticks,
             has_keeper,
             ..Profile::DEFAULT

@@ -289,6 +289,11 @@ impl ScriptedCluster {
         parts.join(", ")
     }
 
+    /// The copies that a running server names to `rookeeper status`.
+    pub fn kept_history(&mut self, host: usize) -> Option<storage::ReplacedFiles> {
+        *self.process(host).shell.shared.kept_history.lock()
+    }
+
     /// What keeps a running server from serving.
     pub fn obstacle(&mut self, host: usize) -> Option<node::zab::Obstacle> {
         self.process(host).obstacle()
