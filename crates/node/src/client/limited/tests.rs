@@ -185,18 +185,19 @@ fn a_rate_allows_one_second_at_once_and_is_then_exact() {
     }
 }
 
+/// Only a probe finds a frozen client, and none is sent while withheld input renews the session.
 #[test]
-fn delayed_requests_do_not_prolong_the_renewals_for_half_a_frame() {
+fn a_delayed_client_is_probed_although_half_a_frame_waits() {
     let mut peer = Peer::connect(&table(requests(1)));
     peer.send(OpCode::GetData, GET_ROOT, 20);
     peer.connection.receive(&frame(OpCode::GetData, GET_ROOT)[..6], &mut peer.host);
 
-    for now_ms in (0..10_000).step_by(100) {
+    let is_probed = (0..4000).step_by(100).any(|now_ms| {
         peer.advance(now_ms);
         peer.connection.wait(crate::Pause::InputMemory, &peer.host);
-    }
-    let renewed_ms = peer.connection.state.last_seen_ms();
-    assert!((2000..3000).contains(&renewed_ms), "{renewed_ms}");
+        peer.status.has_probed
+    });
+    assert!(is_probed);
 }
 
 #[test]
