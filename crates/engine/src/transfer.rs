@@ -37,8 +37,8 @@ impl Shared {
         Ok(end?.map(|_| start))
     }
 
-    /// The packet that tells a learner whether its tree is a state of the log on disk. `None` if the
-    /// log does not show that.
+    /// The packet that tells a learner whether its tree is a state of the log on disk. `None` if
+    /// the log does not show that.
     #[must_use]
     pub fn compare_with_log(&self, comparison: &Comparison) -> Option<Packet<Entry>> {
         let entry = self.directory.read_log_entry(comparison.tree.zxid).ok()??;

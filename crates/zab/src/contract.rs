@@ -110,7 +110,8 @@ pub enum Input<P> {
     /// The tree is corrupt. A learner stops serving, and asks its leader for a snapshot.
     Resync,
     /// The leader's DIFF does not fit the tree after this zxid, which must not be before the commit
-    /// point. If the other voters back the leader, the learner drops the rest and asks for a snapshot.
+    /// point. If the other voters back the leader, the learner drops the rest and asks for a
+    /// snapshot.
     DiffMismatch(Zxid),
     /// The oracle authorizes this server until this time, on the monotonic clock, or does not. It
     /// has no effect without [`ConfigState::with_oracle`](crate::ConfigState::with_oracle).
@@ -307,8 +308,8 @@ pub enum LeaderLostReason {
     Disconnected,
     /// The leader's epoch is older than this server's `acceptedEpoch`.
     OldEpoch(Epoch),
-    /// TRUNC goes back beyond the retained history, that has standalone writes, or the DIFF does not
-    /// fit it. The learner reconnects and asks for a snapshot.
+    /// TRUNC goes back beyond the retained history, that has standalone writes, or the DIFF does
+    /// not fit it. The learner reconnects and asks for a snapshot.
     NeedsSnapshot,
     /// This server holds history that the confirmed leader, whose own ends at this zxid, lacks.
     /// It is quarantined: it neither votes nor follows until an operator intervenes.

@@ -9,8 +9,9 @@
 //! - If a quorum has one other tree, the leader hands over to it, and is then such a learner.
 //! - Otherwise each server keeps its tree. Java servers never report, so they count for no tree.
 //!
-//! A freshly restored tree has served no client, so it yields to any leader's at once. So does, once
-//! per start, a tree that the DIFF of an established leader does not fit (`member/diff_check.rs`).
+//! A freshly restored tree has served no client, so it yields to any leader's at once. So does,
+//! once per start, a tree that the DIFF of an established leader does not fit
+//! (`member/diff_check.rs`).
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::mem::discriminant;

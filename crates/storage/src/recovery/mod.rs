@@ -59,7 +59,8 @@ pub struct RecoveryOptions {
     pub is_member: bool,
     /// Whether the log is fsynced (`forceSync`).
     pub force_sync: bool,
-    /// Whether a member accepts a live copy or the loss of unsynced logs, as a standalone server does.
+    /// Whether a member accepts a live copy or the loss of unsynced logs, as a standalone server
+    /// does.
     pub accepts_live_copy: bool,
     /// The maximum number of trailing log entries to return, for synchronizing learners.
     pub tail_entries_max: usize,

@@ -159,7 +159,8 @@ impl Replay {
         self.last
     }
 
-    /// True if the replay has come through this zxid, and has not ended before it or jumped over it.
+    /// True if the replay has come through this zxid, and has not ended before it or jumped over
+    /// it.
     pub(super) fn has_passed(&self, zxid: Zxid) -> bool {
         // The start of an epoch is not a transaction, so every log jumps over it.
         let jumps_over = |(end, next): &(Zxid, Epoch)| *end < zxid && zxid.epoch() < *next;

@@ -6,8 +6,8 @@
 //! joined=any
 //! ```
 //! A clone has an empty `joined` and `clone=true`. The file adds `epoch`, and `fork` if there has
-//! been one. A report adds `fork`, `data`, `blank`, `loading`, `shared`, `incomplete`, `disputed` and
-//! `evidence.*`. Unknown keys are skipped, so that a later release can add some.
+//! been one. A report adds `fork`, `data`, `blank`, `loading`, `shared`, `incomplete`, `disputed`
+//! and `evidence.*`. Unknown keys are skipped, so that a later release can add some.
 //!
 //! Releases up to 0.1.2 require `joined`, where they list the servers whose data needs no id.
 

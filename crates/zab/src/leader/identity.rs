@@ -35,7 +35,8 @@ impl Leader {
         }
     }
 
-    /// A Java voter reports no evidence in the election, so only its ACKEPOCH shows that it is empty.
+    /// A Java voter reports no evidence in the election, so only its ACKEPOCH shows that it is
+    /// empty.
     fn needs_empty_java_voter<P>(&self, ctx: &Context<'_, P>) -> bool {
         let is_empty = self.learners.select(|learner| learner.last() <= Some(Zxid::ZERO));
         let is_empty_java = |voter| is_empty(voter) && self.learners.report(voter).is_none();

@@ -1,8 +1,8 @@
 //! A seeded walk of an operator's steps on three to five members, some of them Apache's.
 //!
 //! No step takes more than the ensemble can spare. So no member may ever serve without an
-//! acknowledged write, and service must return unaided. No member may report lost writes, or pile up
-//! copies of its files.
+//! acknowledged write, and service must return unaided. No member may report lost writes, or pile
+//! up copies of its files.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,7 +1,8 @@
 //! Checks the digests of a leader's DIFF, before the learner joins the epoch (C-048).
 //!
-//! A snapshot leaves a hole in a Java server's log. If the hole ends with an epoch, the zxids do not
-//! show it, and that server later sends a DIFF across it. Only the digests reveal the missing writes.
+//! A snapshot leaves a hole in a Java server's log. If the hole ends with an epoch, the zxids do
+//! not show it, and that server later sends a DIFF across it. Only the digests reveal the missing
+//! writes.
 //!
 //! # Invariant
 //! A transaction is checked before it is committed, and before it is logged unless the tree is

@@ -29,7 +29,8 @@ pub(super) struct Transfer {
 }
 
 impl LearnerProgress {
-    /// Stops trusting the learner's zxids after a fork, unless its digest vouches for its whole log.
+    /// Stops trusting the learner's zxids after a fork, unless its digest vouches for its whole
+    /// log.
     fn record_split(&mut self, after: Zxid) {
         let is_proven = self.has_matching_tree && self.tree.map(|tree| tree.zxid) == self.last;
         if !is_proven && self.last > Some(after.max(Zxid::ZERO)) {

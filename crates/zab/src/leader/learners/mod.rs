@@ -81,7 +81,8 @@ pub(crate) struct LearnerProgress {
     /// True if the learner's zxids name other transactions than this server's: they come from its
     /// own standalone run or from data with another id, or its tree has diverged.
     has_other_history: bool,
-    /// Set if the learner's log goes beyond this zxid, at which a fork may separate it from this one.
+    /// Set if the learner's log goes beyond this zxid, at which a fork may separate it from this
+    /// one.
     split_after: Option<Zxid>,
     /// The tree that the learner has reported.
     tree: Option<TreeDigest>,
