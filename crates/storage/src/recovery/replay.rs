@@ -162,9 +162,10 @@ impl Replay {
     /// True if the replay has come through this zxid, and has not ended before it or jumped over
     /// it.
     pub(super) fn has_passed(&self, zxid: Zxid) -> bool {
-        // The start of an epoch is not a transaction, so every log jumps over it.
-        let jumps_over = |(end, next): &(Zxid, Epoch)| *end < zxid && zxid.epoch() < *next;
-        let is_in_hole = zxid.counter() > 0 && self.log_tail.epoch_ends.iter().any(jumps_over);
+        // Every log jumps over the start of an epoch, so only a digest shows a hole before that.
+        let jumps_over = |(end, next): &(Zxid, Epoch)| *end < zxid && zxid <= next.start_zxid();
+        let is_in_hole = self.log_tail.epoch_ends.iter().any(jumps_over)
+            && (zxid.counter() > 0 || self.mismatch.is_some());
         zxid <= self.last && !is_in_hole
     }
 

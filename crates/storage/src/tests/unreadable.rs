@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base::Zxid;
 
-use super::{at, create, flip, layout, log, snapshot};
+use super::{at, create, flip, layout, log, snapshot, txn};
 use crate::disk::fake::FakeDisk;
 use crate::{
     BackupFiles, BackupQuery, BackupStart, Case, DataDirectory, DirectoryOptions, Error,
@@ -69,6 +69,17 @@ fn the_newest_is_skipped_only_if_the_log_passes_through_it() {
         assert_eq!(start(&directory).is_ok(), is_covered, "{newest}");
         assert!(directory.snapshot_bytes().unwrap() > 0);
     }
+}
+
+#[test]
+fn one_at_the_start_of_an_epoch_is_needed_if_the_next_digest_differs() {
+    let disk = disk();
+    let next = txn(1 << 32 | 1, wire::Txn::CreateSession(4000), Some(7));
+    disk.put(&at("log.100000001"), &log([next]));
+    disk.put(&at("snapshot.100000000"), &snapshot(9));
+    disk.set_unreadable(&at("snapshot.100000000"));
+
+    assert!(start(&open(disk)).is_err());
 }
 
 #[test]
