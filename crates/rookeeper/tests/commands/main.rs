@@ -13,6 +13,7 @@ mod certs;
 mod cleanup_undo;
 mod common_options;
 mod connection;
+mod contract;
 mod copies;
 mod differences;
 mod doctor;
