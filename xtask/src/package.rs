@@ -23,6 +23,7 @@ const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort"];
 
 /// Our crates that the release profile optimizes for size. The others are optimized for speed.
 const SMALL_CRATES: &[&str] = &[
+    "backup",
     "cli",
     "command",
     "config",
@@ -31,7 +32,6 @@ const SMALL_CRATES: &[&str] = &[
     "inspect",
     "rookeeper_recipes",
     "sasl",
-    "tools",
 ];
 
 const PACKAGE: &str = "package --workspace --allow-dirty";

@@ -7,6 +7,8 @@ use ops::ClientSettings;
 use ops::members::{Inspector, Mode, Probe, Row};
 use rookeeper_client::Server;
 
+use crate::common::runtime;
+
 /// How long one server may take for one request.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -54,7 +56,7 @@ impl EnsembleCheck {
         own: &Server,
         (has_digests, is_portable): (bool, bool),
     ) -> CommandResult<Self> {
-        let (rows, found) = crate::block_on(async {
+        let (rows, found) = runtime::block_on(async {
             let mut inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
             inspector.ignores_java_digests = !is_portable;
             let mut rows = inspector.survey(&inspector.locate_listed(list, id, own).await).await;
@@ -80,14 +82,14 @@ impl EnsembleCheck {
     #[must_use]
     pub fn find_low_memory(server: &Server) -> Option<String> {
         let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
-        crate::block_on(async { Ok(inspector.cause(server, &["Memory"]).await) }).ok()?
+        runtime::block_on(async { Ok(inspector.cause(server, &["Memory"]).await) }).ok()?
     }
 
     /// Asks a running server for its version.
     #[must_use]
     pub fn find_version(server: &Server) -> Option<String> {
         let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
-        crate::block_on(async { Ok(inspector.srvr(server).await.ok()) }).ok()??.version
+        runtime::block_on(async { Ok(inspector.srvr(server).await.ok()) }).ok()??.version
     }
 
     fn add_member(&mut self, row: &Row, is_own: bool) {

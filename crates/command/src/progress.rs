@@ -82,12 +82,6 @@ impl Progress {
         self.bar.suspend(print);
     }
 
-    /// A bar that is never drawn, for a caller that reports its progress elsewhere.
-    #[must_use]
-    pub fn hidden() -> Progress {
-        Progress { bar: ProgressBar::hidden(), is_shown: true }
-    }
-
     /// Replaces the total.
     pub fn set_total(&mut self, total: u64) {
         self.bar.set_length(total);

@@ -21,3 +21,23 @@ pub type Result<T> = std::result::Result<T, String>;
 
 /// Receives the number of bytes that were processed since its last call.
 pub type OnBytes = Box<dyn FnMut(u64) + Send>;
+
+/// Receives the notices and the progress of long work.
+pub trait Observer: Sync {
+    /// Receives a line for the operator.
+    fn notice(&self, line: &str);
+
+    /// Begins a step of `bytes`, if its length is known. Dropping the result ends the step.
+    fn begin(&self, label: &'static str, bytes: Option<u64>) -> OnBytes;
+}
+
+/// An observer that discards everything.
+pub struct Silent;
+
+impl Observer for Silent {
+    fn notice(&self, _: &str) {}
+
+    fn begin(&self, _: &'static str, _: Option<u64>) -> OnBytes {
+        Box::new(drop)
+    }
+}

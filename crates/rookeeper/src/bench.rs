@@ -14,7 +14,7 @@ use std::time::Duration;
 use bench::{
     Application, BenchError, NullServer, NullSettings, ServerSecurity, Target, parse_servers,
 };
-use cli::ConnectionOptions;
+use cli::common::connection::ConnectionOptions;
 use command::{CommandError, CommandResult, eprint_line, outln};
 use platform::signal::DeferredTermination;
 use rookeeper_client::Client;
@@ -71,7 +71,7 @@ pub(crate) enum Command {
 #[command(mut_arg("server", |arg| {
     arg.help("Servers: a:2181,b:2181. Connections are distributed round-robin")
 }))]
-#[command(mut_arg(cli::local::MEMBER_ID, |arg| {
+#[command(mut_arg(cli::common::local::MEMBER_ID, |arg| {
     arg.help("The server on this machine that has this zoo.cfg, measured on its client port")
 }))]
 #[command(mut_arg("timeout", |arg| {

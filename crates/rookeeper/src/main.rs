@@ -29,12 +29,12 @@ use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli::certs;
+use cli::common::local::MemberConfig;
 use cli::direct::undo;
 use cli::history;
-use cli::local::MemberConfig;
 use cli::maintenance::{backup, limits, purge, read_setting, restore};
 use command::{ClosedOutput, CommandError, CommandResult};
-use tools::certs;
 
 #[cfg(not(target_os = "linux"))]
 use self::linux_only::{bench, image};
@@ -328,10 +328,10 @@ fn run(command: Command, matches: &ArgMatches) -> ExitCode {
         Command::Limits(it) => report("error: ", limits::run(&it)),
         Command::Recover(command) => report("", recover::run(&command)),
         Command::QuorumDump(it) => report_failure("", quorum_dump::run(&it)),
-        Command::Txnlog(it) => report("", tools::txnlog(&it.arguments)),
-        Command::Snapshot(it) => report("", tools::show_snapshot(&it.arguments)),
-        Command::SnapshotDiff(it) => report("", tools::compare(&it.arguments)),
-        Command::SnapshotSum(it) => report("", tools::summarize(&it.arguments)),
+        Command::Txnlog(it) => report("", cli::files::txnlog(&it.arguments)),
+        Command::Snapshot(it) => report("", cli::files::show_snapshot(&it.arguments)),
+        Command::SnapshotDiff(it) => report("", cli::files::compare(&it.arguments)),
+        Command::SnapshotSum(it) => report("", cli::files::summarize(&it.arguments)),
         Command::Purge(it) => report("", purge::run(&it)),
         Command::Shell(invocation) => cli::run(invocation, server::version::full_version()).into(),
         Command::Direct(command) => cli::direct::run(command).into(),

@@ -4,7 +4,7 @@ mod lost_quorum;
 
 use std::error::Error;
 
-use cli::server_config::take_config;
+use cli::common::server_config::take_config;
 use command::{CommandError, CommandResult, outln};
 use config::ServerConfig;
 use server::{DataDirectory, EnsembleId};

@@ -4,7 +4,9 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use cli::server_config::{config_error, read_command_line, read_config, read_existing_config};
+use cli::common::server_config::{
+    config_error, read_command_line, read_config, read_existing_config,
+};
 use command::{CommandError, CommandResult};
 use config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity};
 use platform::file::save;

@@ -120,7 +120,7 @@ const checks = {
   },
 
   "translated messages are still in the Rust sources"() {
-    const crates = ["client", "command", "console", "engine", "inspect", "ops", "server", "tools"];
+    const crates = ["client", "command", "console", "engine", "inspect", "ops", "server"];
     const files = crates.map((it) => readFiles(path.join(CRATES, it, "src"), ".rs"));
     const rust = files.flatMap((it) => [...it.values()]).join().replace(/\\\n\s*/g, "");
     const parts = entries(page.get(MESSAGES)).flatMap(([key]) => key.split(/\{\w+\}|[,:;] /));

@@ -6,12 +6,12 @@ use server::config::{CommandLine, JvmSources, Properties};
 
 pub(crate) fn backup(bytes: &[u8]) {
     // The end of an archive is all zeros, which need not take up the fuzzer's input.
-    let _ = (tools::backup::fuzz(bytes), tools::backup::fuzz(&[bytes, &[0; 2048]].concat()));
+    let _ = (backup::fuzz(bytes), backup::fuzz(&[bytes, &[0; 2048]].concat()));
 }
 
 pub(crate) fn backups() -> Vec<Vec<u8>> {
-    let archive = include_bytes!("../../../crates/tools/src/backup/fixtures/format-1.tar");
-    assert!(tools::backup::fuzz(archive), "the example is damaged");
+    let archive = include_bytes!("../../../crates/backup/src/fixtures/format-1.tar");
+    assert!(backup::fuzz(archive), "the example is damaged");
     let manifest = archive[512..].iter().copied().take_while(|byte| *byte != 0);
     vec![archive[..archive.len() - 1024].into(), manifest.collect()]
 }

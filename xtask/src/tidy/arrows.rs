@@ -37,10 +37,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("recipes", &["platform", "client"]),
     ("command", &["formats", "wire"]),
     ("inspect", &["platform", "formats", "storage", "tree", "zab", "wire", "base"]),
-    (
-        "tools",
-        &["platform", "formats", "command", "inspect", "storage", "tls", "tree", "wire", "base"],
-    ),
+    ("backup", &["platform", "formats", "inspect", "storage", "tree", "base"]),
     ("bench", &["tls", "sasl", "base"]),
     (
         "ops",
@@ -49,8 +46,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "platform", "formats", "command", "inspect", "ops", "config", "recipes", "tools",
-            "storage", "tls", "tree", "client", "base",
+            "platform", "formats", "command", "inspect", "ops", "config", "recipes", "backup",
+            "wire", "storage", "tls", "tree", "client", "base",
         ],
     ),
     ("console", &["ops", "command", "inspect", "httpd", "client", "tls", "tree"]),
@@ -65,7 +62,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "rookeeper",
         &[
             "platform", "formats", "command", "config", "image", "inspect", "server", "cli",
-            "bench", "tools", "console", "client", "storage", "tls", "tree",
+            "bench", "ops", "console", "client", "storage", "tls", "tree",
         ],
     ),
 ];

@@ -8,8 +8,8 @@ use ops::members::{Inspector, WordError};
 use rookeeper_client::Server;
 use serde_json::json;
 
-use crate::connection::{ConnectionOptions, TIMEOUT};
-use crate::output::CommandOutput;
+use crate::common::connection::{ConnectionOptions, TIMEOUT};
+use crate::common::output::CommandOutput;
 
 const WORDS: [&str; 18] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",

@@ -9,24 +9,19 @@ mod sessions;
 mod space;
 mod status;
 mod subtree;
-mod sync;
 pub mod undo;
 mod write;
 
-use command::{
-    ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line, on_closed_output,
-};
+use command::{ClosedOutput, Color, CommandError, CommandResult, eprint_colored, on_closed_output};
 use ops::{close_session, is_connection_error};
-use rookeeper_client::{Client, ErrorCode, RequestError, State, validate_path};
+use rookeeper_client::{Client, ErrorCode, RequestError};
 
-use crate::connection::{
-    ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
-};
+use crate::common::runtime;
+use crate::common::session::{Options, explain_session_error, open_session, parse_path};
 
 pub use cluster::allow_local_reconfig;
 pub use space::{SpaceCommand, translate_find_arguments};
 pub use subtree::SubtreeCommand;
-pub(crate) use sync::while_synced;
 
 /// The subcommands.
 #[derive(clap::Subcommand)]
@@ -125,17 +120,6 @@ pub enum Command {
     FourLetterWord(four_letter::FourLetterWord),
 }
 
-/// The options of every command that uses a session.
-#[derive(clap::Args)]
-struct Options {
-    /// Print the result as JSON.
-    #[arg(long)]
-    json: bool,
-
-    #[command(flatten, next_help_heading = "Connection")]
-    connection: ConnectionOptions,
-}
-
 /// The arguments of one operation, followed by the common options.
 #[derive(clap::Args)]
 pub struct WithOptions<T: clap::Args> {
@@ -159,7 +143,7 @@ trait Operation: clap::Args {
 #[must_use]
 pub fn run(command: Command) -> u8 {
     on_closed_output(ClosedOutput::Fail);
-    crate::output::show_progress();
+    crate::common::output::show_progress();
     let work = async {
         match command {
             Command::Get(get) => run_operation(get).await,
@@ -177,7 +161,7 @@ pub fn run(command: Command) -> u8 {
         }
     };
 
-    let result = crate::background_event_loop().and_then(|it| crate::run_to_end(it, work));
+    let result = runtime::background_event_loop().and_then(|it| runtime::run_to_end(it, work));
     result.unwrap_or_else(|error| report(&error))
 }
 
@@ -202,52 +186,4 @@ async fn run_operation(command: WithOptions<impl Operation>) -> CommandResult<u8
 
     close_session(&client).await;
     options.connection.explain(result).await.map(|()| 0)
-}
-
-/// Replaces the error of a request with its cause, if that lies in the session.
-fn explain_session_error(client: &Client, error: CommandError) -> CommandError {
-    if client.status().state == State::AuthFailed {
-        let cause = client.last_connect_error();
-        return CommandError::new(
-            cause.as_deref().unwrap_or("the server rejected the credentials"),
-        );
-    }
-    explain_oversized_reply(client).map_or(error, CommandError::unavailable)
-}
-
-/// Fails at once if no server accepts a connection. Otherwise waits, since an election may be
-/// running.
-async fn open_session(options: &ConnectionOptions) -> CommandResult<Client> {
-    let timeout = options.timeout.unwrap_or(TIMEOUT);
-    let servers = options.servers()?;
-    let connect = options.settings.connect_to(&options.server).session_timeout(timeout);
-    let client = connect.connect_timeout(timeout).start().map_err(CommandError::usage)?;
-
-    let opening = async {
-        match diagnose_connection(&client, &servers, &options.settings).await {
-            Some(ConnectProblem::Unreachable(reason) | ConnectProblem::NeedsTls(reason)) => {
-                return Err(CommandError::unavailable(reason));
-            }
-            Some(ConnectProblem::NoSession(reason)) => {
-                eprint_line(&format!("rookeeper: {reason}; retrying"))
-            }
-            None => {}
-        }
-        client.status_watch().wait_for(|status| status.connections > 0).await;
-        Ok(())
-    };
-
-    tokio::time::timeout(timeout, opening).await.map_err(|_| {
-        let seconds = timeout.as_secs();
-        let cause = client.last_connect_error().map(|it| format!("; {it}")).unwrap_or_default();
-        CommandError::unavailable(format!(
-            "no session from {} within {seconds} s{cause}",
-            options.server
-        ))
-    })??;
-    Ok(client)
-}
-
-pub(crate) fn parse_path(text: &str) -> Result<String, String> {
-    validate_path(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
 }

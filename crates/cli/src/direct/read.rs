@@ -10,7 +10,7 @@ use rookeeper_client::{Client, Event, State};
 use serde_json::json;
 
 use super::{Operation, Options, parse_path};
-use crate::output::CommandOutput;
+use crate::common::output::CommandOutput;
 
 /// Prints a znode's data: unchanged for a pipe or a file, and escaped for a terminal.
 pub(crate) fn print_data(data: &[u8]) {

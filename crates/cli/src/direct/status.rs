@@ -9,7 +9,7 @@ use ops::members::{Probe, Row, assess};
 use serde_json::json;
 
 use super::Options;
-use crate::output::{CommandOutput, align_columns};
+use crate::common::output::{CommandOutput, align_columns};
 
 /// How long one server may take for one request, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(3);

@@ -10,9 +10,9 @@ use command::{ClosedOutput, CommandResult, on_closed_output};
 use rookeeper_client::Client;
 
 use super::{Options, close_session, explain_session_error, open_session, parse_path, report};
-use crate::commands;
-use crate::invocation::Invocation;
 use crate::shell::Shell;
+use crate::shell::commands;
+use crate::shell::invocation::Invocation;
 
 /// The name and help of a positional argument.
 type Positional = (&'static str, &'static str);

@@ -16,7 +16,8 @@ use rookeeper_client::{Client, SessionId, Zxid};
 use serde_json::json;
 
 use super::{close_session, explain_session_error, open_session, parse_path, report};
-use crate::connection::ConnectionOptions;
+use crate::common::connection::ConnectionOptions;
+use crate::common::runtime;
 use crate::history::{SourceOptions, progress_bar};
 
 /// How long a server may take to name its ensemble.
@@ -56,7 +57,7 @@ pub fn run(arguments: Arguments) -> CommandResult<u8> {
     // The default, localhost:2181, may belong to another ensemble than the source.
     let connection = match own {
         _ if is_server_named && !options.words().is_empty() => {
-            crate::local::prefer_member(connection, own)
+            crate::common::local::prefer_member(connection, own)
         }
         Some(own) => own,
         None => {
@@ -132,7 +133,7 @@ impl Undo {
         connection: &ConnectionOptions,
     ) -> u8 {
         on_closed_output(ClosedOutput::Fail);
-        crate::output::show_progress();
+        crate::common::output::show_progress();
         self.try_run(source, ensemble_id, connection).map_or_else(|error| report(&error), |()| 0)
     }
 
@@ -142,7 +143,7 @@ impl Undo {
         ensemble_id: Option<String>,
         connection: &ConnectionOptions,
     ) -> CommandResult {
-        crate::run_to_end(crate::background_event_loop()?, async {
+        runtime::run_to_end(runtime::background_event_loop()?, async {
             let client = open_session(connection).await?;
             let result = match self.plan(&client, source, ensemble_id, connection).await {
                 Ok(plan) => self.undo(&client, &plan, connection).await,

@@ -12,7 +12,7 @@ use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
 
 use super::{Operation, Options, parse_path};
-use crate::output::CommandOutput;
+use crate::common::output::CommandOutput;
 
 /// A request with this much data may exceed a server's default `jute.maxbuffer`.
 const LARGE_VALUE_BYTES: usize = 1_000_000;

@@ -5,8 +5,8 @@ use inspect::Result;
 use inspect::history::{Directory, Source};
 use storage::DirectoryOptions;
 
-use crate::admin_port::admin_port;
-use crate::connection::ConnectionOptions;
+use crate::common::admin_port::admin_port;
+use crate::common::connection::ConnectionOptions;
 use crate::history::SourceOptions;
 
 #[derive(clap::Args)]

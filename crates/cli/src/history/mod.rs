@@ -10,7 +10,7 @@ use command::{CommandError, CommandResult, Progress, eprint_line};
 use inspect::history::{Depth, Listing, Moment, Selection, Source, zone_name};
 use ops::subtree::Counters;
 
-use crate::direct::parse_path;
+use crate::common::session::parse_path;
 
 pub use arguments::{Arguments, run};
 pub(crate) use source::SourceOptions;

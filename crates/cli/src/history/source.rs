@@ -7,10 +7,12 @@ use command::{CommandError, CommandResult};
 use inspect::admin_port::AdminUrl;
 use inspect::history::{Directory, Source, SyncServer};
 
-use crate::admin_port::admin_port;
-use crate::connection::ConnectionOptions;
-use crate::local::{DevelopmentServer, connect_to_member, find_development_server, is_listening};
-use crate::server_config::Location;
+use crate::common::admin_port::admin_port;
+use crate::common::connection::ConnectionOptions;
+use crate::common::local::{
+    DevelopmentServer, connect_to_member, find_development_server, is_listening,
+};
+use crate::common::server_config::Location;
 
 // A doc comment would replace the help of the subcommand.
 #[derive(clap::Args)]
@@ -96,6 +98,6 @@ pub fn sync_server(own: Option<ConnectionOptions>, named: ConnectionOptions) -> 
         let named = (is_running && named.is_server_named()).then_some(&named);
         let Some(options) = own.or(named) else { return Ok(None) };
         let advice = "to read whatever this member has logged, pass --no-sync";
-        crate::direct::while_synced(options, Some).map_err(|error| error.advise(advice).text)
+        crate::common::sync::while_synced(options, Some).map_err(|error| error.advise(advice).text)
     })
 }

@@ -3,18 +3,19 @@
 use std::path::PathBuf;
 use std::time::SystemTime;
 
+use backup::{Backup, Directory, Output, Source};
 use config::ServerConfig;
 use inspect::Result;
 use inspect::admin_port::AdminUrl;
 use inspect::archive::{Members, Synced};
 use inspect::history::Server;
 use storage::BackupStart;
-use tools::backup::{Backup, Directory, Output, Source};
 
-use crate::admin_port::admin_port;
-use crate::connection::ConnectionOptions;
-use crate::local::{client_address, connect_to_member, is_listening};
-use crate::server_config::Location;
+use crate::common::admin_port::admin_port;
+use crate::common::connection::ConnectionOptions;
+use crate::common::local::{client_address, connect_to_member, is_listening};
+use crate::common::output::StderrObserver;
+use crate::common::server_config::Location;
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
@@ -92,7 +93,7 @@ pub fn run(arguments: &Arguments, version: &str) -> Result<()> {
         return write(arguments, admin.as_ref(), directory, began, None, version);
     };
 
-    crate::direct::while_synced(&options, |synced| {
+    crate::common::sync::while_synced(&options, |synced| {
         write(arguments, admin.as_ref(), directory, began, Some(synced), version)
     })
     .map_err(|error| error.advise("to back up whatever this server has, pass --no-sync").text)?
@@ -118,5 +119,8 @@ fn write(
 
     // The session of a `sync` pings on another thread, which keeps its priority.
     let is_background = !arguments.full_speed;
-    tools::backup::backup(&Backup { source, output, began, synced, is_background, version })
+    backup::backup(
+        &Backup { source, output, began, synced, is_background, version },
+        &StderrObserver,
+    )
 }

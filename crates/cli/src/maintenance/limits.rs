@@ -57,13 +57,13 @@ pub fn place(config: &ServerConfig) -> LimitsPlace {
     let owner = || data_dir.join("version-2").metadata().ok().map(|it| file::owner(&it));
     LimitsPlace::new(
         config,
-        crate::local::server_uid(data_dir).or_else(owner).unwrap_or_else(effective_uid),
+        crate::common::local::server_uid(data_dir).or_else(owner).unwrap_or_else(effective_uid),
     )
 }
 
 /// Lists or changes the limits.
 pub fn run(Arguments { action, config }: &Arguments) -> CommandResult {
-    let config = crate::server_config::configure_existing(config.as_slice())?;
+    let config = crate::common::server_config::configure_existing(config.as_slice())?;
     if !config.dirs.data_dir.is_dir() {
         let text = format!("{} does not exist", config.dirs.data_dir.display());
         return Err(CommandError::usage(text)

@@ -2,14 +2,17 @@
 
 use std::path::PathBuf;
 
+use backup::Restore;
+use command::eprint_line;
 use inspect::Result;
-use inspect::archive::{parse_time, parse_zxid};
+use inspect::archive::{open_raw, parse_time, parse_zxid};
 use rookeeper_client::Zxid;
 use storage::{RestorePoint, SnapshotOptions};
-use tools::backup::Restore;
 
 use super::backup::members;
-use crate::server_config::Location;
+use crate::common::output::StderrObserver;
+use crate::common::owner::become_owner;
+use crate::common::server_config::Location;
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
@@ -47,12 +50,19 @@ pub fn run(arguments: &Arguments) -> Result<()> {
     let (config, dirs) = arguments.location.resolve()?;
     if let Some(config) = &config {
         // A relative dataDir that does not exist is created in the current directory.
-        command::eprint_line(&format!("target: {}", config.dirs.data_dir.display()));
+        eprint_line(&format!("target: {}", config.dirs.data_dir.display()));
     }
 
+    // The archive is opened first, because only root may be able to read it.
+    let is_stdin = arguments.archive.as_os_str() == "-";
+    let input = open_raw((!is_stdin).then_some(&arguments.archive))?;
+    let advice = match &dirs {
+        Some(dirs) => become_owner(&dirs.data_dir, &dirs.data_log_dir)?,
+        None => None,
+    };
+
     let point = arguments.zxid.map(RestorePoint::Zxid).or(arguments.time.map(RestorePoint::Time));
-    tools::backup::restore(&Restore {
-        archive: Some(arguments.archive.clone()).filter(|path| path.as_os_str() != "-"),
+    let restore = Restore {
         dirs,
         members: config.as_ref().map(members),
         point: point.unwrap_or(RestorePoint::End),
@@ -62,5 +72,14 @@ pub fn run(arguments: &Arguments) -> Result<()> {
             digest: config.features.digest,
             last_zxid: config.snapshots.serialize_last_processed_zxid,
         }),
-    })
+    };
+    let summary = backup::restore(&restore, input, &StderrObserver)?;
+
+    if let Some(advice) = advice {
+        eprint_line(&advice);
+    }
+    let done =
+        if arguments.check { "the archive is intact, and would restore" } else { "restored" };
+    eprint_line(&format!("{done} {summary}"));
+    Ok(())
 }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::context::{DISCONNECT_NOTICE_DELAY, with_notice};
 use super::output::report;
-use crate::connection::{ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection};
+use crate::common::connection::{ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection};
 
 /// How long a command waits for its first connection, unless it has `--wait`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);

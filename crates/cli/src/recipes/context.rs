@@ -17,7 +17,7 @@ use super::child::{NOT_FOUND, NOT_STARTED};
 use super::connect::connect;
 use super::output::{report, report_without_blocking};
 use super::{Connection, FAILED, Outcome, to_message};
-use crate::connection::{ConnectionOptions, explain_oversized_reply};
+use crate::common::connection::{ConnectionOptions, explain_oversized_reply};
 
 /// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];

@@ -25,8 +25,9 @@ use clap::builder::TypedValueParser;
 use command::CommandError;
 use rookeeper_client::Zxid;
 
-use crate::connection::ConnectionOptions;
-use crate::direct::parse_path as path;
+use crate::common::connection::ConnectionOptions;
+use crate::common::runtime;
+use crate::common::session::parse_path as path;
 use context::run_subcommand;
 use output::report;
 
@@ -175,7 +176,7 @@ pub fn run(command: &Command, has_child: bool) -> u8 {
     // A supervisor needs one thread, to see signals and exits in order. That is the main thread,
     // because the parent-death signal fires when the spawning thread exits. The other subcommands
     // print lists and changes, and must keep pinging while a pager holds those up.
-    let runtime = if has_child { crate::event_loop() } else { crate::background_event_loop() };
+    let runtime = if has_child { runtime::event_loop() } else { runtime::background_event_loop() };
 
     // Dropping the runtime waits for a child's last output to be written.
     let runtime = runtime.map_err(|error| error.text);

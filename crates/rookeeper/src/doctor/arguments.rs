@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use cli::server_config::{read_command_line, take_config};
+use cli::common::server_config::{read_command_line, take_config};
 use command::{CommandError, CommandResult};
 use config::USAGE;
 

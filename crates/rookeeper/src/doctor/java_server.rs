@@ -1,6 +1,6 @@
 //! The section of `doctor` that compares the settings with those of a running Java server.
 
-use cli::server_config::read_command_line;
+use cli::common::server_config::read_command_line;
 use command::outln;
 use config::{Charset, CommandLine, JavaComparison, JavaProcess, LogFormat, ServerConfig};
 use formats::escape::escape_field;

@@ -223,8 +223,8 @@ fn command_section(command: &Command, is_shared: impl Fn(&Arg) -> bool) -> Strin
     text += &format!("\n```\n{usage}\n```\n");
     let (shared, own): (Vec<_>, Vec<_>) = arguments(command).partition(|arg| is_shared(arg));
     let rows: String = match command.get_name() {
-        "txnlog" => tools::TXNLOG_OPTIONS.iter().map(tool_row).collect(),
-        "snapshot-diff" => tools::COMPARE_OPTIONS.iter().map(tool_row).collect(),
+        "txnlog" => cli::files::TXNLOG_OPTIONS.iter().map(tool_row).collect(),
+        "snapshot-diff" => cli::files::COMPARE_OPTIONS.iter().map(tool_row).collect(),
         _ => own.into_iter().map(|arg| argument_row(arg) + "\n").collect(),
     };
     if !rows.is_empty() {

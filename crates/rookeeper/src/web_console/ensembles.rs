@@ -1,8 +1,8 @@
 //! The options of `rookeeper console` that describe its ensembles.
 
 use clap::Parser;
-use cli::ConnectionOptions;
-use cli::admin_port::admin_port;
+use cli::common::admin_port::admin_port;
+use cli::common::connection::ConnectionOptions;
 use cli::history::sync_server;
 use console::Ensemble;
 use inspect::admin_port::AdminUrl;

@@ -126,8 +126,9 @@ fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
 /// The files of a developer's server as a source of history. `member` is its client address, unless
 /// it is standalone.
 pub(crate) fn history_files(dirs: DirectoryOptions, member: Option<String>) -> Directory {
-    let sync =
-        member.map(|it| cli::history::sync_server(None, cli::ConnectionOptions::for_server(it)));
+    let sync = member.map(|it| {
+        cli::history::sync_server(None, cli::common::connection::ConnectionOptions::for_server(it))
+    });
     Directory { dirs, is_member: Some(sync.is_some()), is_log_dir_named: true, sync }
 }
 

@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::rules;
 use super::survey::{Report, Surveyor};
-use crate::connection::{ConnectionOptions, TIMEOUT};
-use crate::direct::{explain_session_error, open_session};
+use crate::common::connection::{ConnectionOptions, TIMEOUT};
+use crate::common::session::{explain_session_error, open_session};
 
 pub(super) const CONFIG: &str = "/zookeeper/config";
 

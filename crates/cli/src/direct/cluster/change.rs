@@ -13,7 +13,7 @@ use super::admin::{Admin, Edit, outdated};
 use super::rules::{self, Ids};
 use super::survey::{Report, State};
 use super::wait::{Obstacle, Wait};
-use crate::output::CommandOutput;
+use crate::common::output::CommandOutput;
 
 /// The advice for a joiner that runs and finds no leader. No server reveals whether it admits only
 /// members.

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::admin::Admin;
 use super::rules;
 use super::survey::Report;
-use crate::output::{CommandOutput, align_columns};
+use crate::common::output::{CommandOutput, align_columns};
 
 const HEADER: [&str; 5] = ["ID", "ROLE", "QUORUM:ELECTION", "CLIENT", "STATE"];
 

@@ -9,8 +9,8 @@ use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Acl, Client, Id, Perms, RequestError, Server, SetAclError};
 
 use super::admin::CONFIG;
-use crate::block_on;
-use crate::connection::TIMEOUT;
+use crate::common::connection::TIMEOUT;
+use crate::common::runtime::block_on;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SRVR_TIMEOUT: Duration = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use super::TransferLeader;
 use super::admin::{Admin, TransferReply};
 use super::survey::Report;
 use super::wait::{Obstacle, Wait};
-use crate::output::CommandOutput;
+use crate::common::output::CommandOutput;
 
 /// One run of the command.
 struct Transfer<'a> {

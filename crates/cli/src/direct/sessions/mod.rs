@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 
 use self::selection::Selection;
 use super::Options;
-use crate::connection::ConnectionOptions;
-use crate::output::CommandOutput;
+use crate::common::connection::ConnectionOptions;
+use crate::common::output::CommandOutput;
 
 pub(super) use self::top::Top;
 

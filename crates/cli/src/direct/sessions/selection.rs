@@ -12,8 +12,8 @@ use ops::sessions::{Order, SessionRow, Survey, find_owner, parse_session_id};
 use rookeeper_client::{Client, SessionId};
 use tree::IpRange;
 
-use crate::connection::ConnectionOptions;
-use crate::direct::{explain_session_error, open_session, parse_path};
+use crate::common::connection::ConnectionOptions;
+use crate::common::session::{explain_session_error, open_session, parse_path};
 
 const DESCRIPTION_CHARS_MAX: usize = 200;
 

@@ -5,7 +5,7 @@ use std::iter;
 use formats::escape::escape_field;
 use ops::sessions::{HostRow, PathRow, SessionRow};
 
-use crate::output::align_columns;
+use crate::common::output::align_columns;
 
 const HEADER: [&str; 12] = [
     "SESSION",

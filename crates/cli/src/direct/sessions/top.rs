@@ -14,8 +14,8 @@ use super::selection::Selection;
 use super::{
     TIMEOUT_HELP, exit_code, new_surveyor, problem_lines, report_problems, table, to_json,
 };
-use crate::direct::Options;
-use crate::output::CommandOutput;
+use crate::common::output::CommandOutput;
+use crate::common::session::Options;
 
 /// The sessions in one view without a terminal, unless `--limit` is given.
 const SESSIONS: usize = 20;

@@ -10,10 +10,10 @@ use ops::undo::Chroot;
 use rookeeper_client::Client;
 use serde_json::json;
 
-use crate::connection::ConnectionOptions;
-use crate::direct::Options;
-use crate::local::find_development_server;
-use crate::output::show_bytes;
+use crate::common::connection::ConnectionOptions;
+use crate::common::local::find_development_server;
+use crate::common::output::show_bytes;
+use crate::common::session::Options;
 
 #[derive(clap::Args)]
 pub(super) struct DeleteOptions {

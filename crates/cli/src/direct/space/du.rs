@@ -5,17 +5,16 @@ use std::path::PathBuf;
 use command::{CommandError, CommandResult, eprint_line, print_line};
 use formats::escape::{escape_field, escape_json};
 use inspect::history::show_time;
-use inspect::usage::{Largest, Order, Usage};
+use inspect::usage::{Files, Largest, Order, Usage};
 use ops::space::{Measured, Unreadable, measure};
 use ops::undo::Chroot;
 use serde_json::json;
 use storage::DirectoryOptions;
-use tools::du::Files;
 
 use super::{with_session, without_chroot};
-use crate::direct::{Options, parse_path};
-use crate::local::MEMBER_ID;
-use crate::output::{align_columns, show_bytes};
+use crate::common::local::MEMBER_ID;
+use crate::common::output::{StderrObserver, align_columns, show_bytes};
+use crate::common::session::{Options, parse_path};
 
 /// The length of a date with hours and minutes.
 const MINUTES_LENGTH: usize = "2026-03-01T14:30".len();
@@ -124,7 +123,8 @@ impl Du {
             eprint_line("note: a chroot, credentials and TLS do not apply to files");
         }
 
-        let summary = files.measure(&self.path, each).map_err(CommandError::new)?;
+        let summary =
+            files.measure(&self.path, &StderrObserver, each).map_err(CommandError::new)?;
         if let Some(zxid) = summary.zxid {
             eprint_line(&format!("note: the files have the tree as of {zxid}"));
         }

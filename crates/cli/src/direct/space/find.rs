@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::cleanup::{DeleteOptions, undo_options};
 use super::{with_session, without_chroot};
-use crate::direct::{Options, parse_path};
+use crate::common::session::{Options, parse_path};
 
 /// The output is written in pieces of about this size.
 const WRITE_BYTES: usize = 64 << 10;

@@ -9,7 +9,8 @@ use ops::undo::Chroot;
 use rookeeper_client::Client;
 
 use super::{close_session, explain_session_error, open_session, report};
-use crate::connection::ConnectionOptions;
+use crate::common::connection::ConnectionOptions;
+use crate::common::runtime;
 
 pub use self::find::translate_find_arguments;
 
@@ -48,7 +49,7 @@ impl SpaceCommand {
     #[must_use]
     pub fn run(self) -> u8 {
         on_closed_output(ClosedOutput::Fail);
-        crate::output::show_progress();
+        crate::common::output::show_progress();
 
         let result = match self {
             SpaceCommand::Du(du) => du.run(),
@@ -67,7 +68,7 @@ fn with_session<T>(
     let mut connection = connection.clone();
     connection.settings.reply_bytes_max = Some(REPLY_BYTES_MAX);
 
-    crate::run_to_end(crate::background_event_loop()?, async {
+    runtime::run_to_end(runtime::background_event_loop()?, async {
         let client = open_session(&connection).await?;
 
         let result = work(&client).await.map_err(|error| explain_session_error(&client, error));

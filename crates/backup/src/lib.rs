@@ -1,0 +1,18 @@
+//! Writes and restores archives, without printing. `docs/reference/backup-format.md` defines them.
+//!
+//! # Invariants
+//! - An archive file gets its name only when it is complete, durable and read back.
+//! - A restore writes data only after it has verified the whole archive, and no server starts on
+//!   an unfinished one.
+
+mod create;
+mod restore;
+mod source;
+mod target;
+#[cfg(test)]
+mod tests;
+mod write_back;
+
+pub use create::{Backup, Output, backup};
+pub use restore::{Restore, fuzz, restore};
+pub use source::{Directory, Source};

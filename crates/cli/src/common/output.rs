@@ -1,0 +1,122 @@
+//! Command output: lines of text, or one line of JSON with `--json`.
+
+use command::print_line;
+use formats::escape::{escape_field, escape_json};
+use ops::stat_json;
+use rookeeper_client::Stat;
+use serde_json::Value;
+
+use crate::common::dump;
+
+/// The result of a command, as text and as JSON.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct CommandOutput {
+    pub(crate) lines: Vec<String>,
+    pub(crate) value: Value,
+}
+
+impl CommandOutput {
+    /// Output with one line of text.
+    pub(crate) fn new(line: impl Into<String>, value: Value) -> CommandOutput {
+        CommandOutput { lines: vec![line.into()], value }
+    }
+
+    /// Output that is printed only in JSON mode.
+    pub(crate) fn json_only(value: Value) -> CommandOutput {
+        CommandOutput { lines: Vec::new(), value }
+    }
+
+    /// Output with one line and one JSON array element per item.
+    pub(crate) fn list(all: impl IntoIterator<Item = (String, Value)>) -> CommandOutput {
+        let (lines, values) = all.into_iter().unzip();
+        CommandOutput { lines, value: Value::Array(values) }
+    }
+
+    /// Like [`list`](Self::list), but escapes each line so that stored text cannot forge a row.
+    pub(crate) fn rows(all: impl IntoIterator<Item = (String, Value)>) -> CommandOutput {
+        CommandOutput::list(
+            all.into_iter().map(|(row, value)| (escape_field(&row).into_owned(), value)),
+        )
+    }
+
+    pub(crate) fn print(&self, as_json: bool) {
+        if as_json {
+            print_line(&escape_json(&self.value.to_string()));
+        } else if !self.lines.is_empty() {
+            print_line(&self.lines.join("\n"));
+        }
+    }
+
+    /// Adds the znode's stat to the JSON, and also to the text if `print_stat` is set.
+    pub(crate) fn with_stat(mut self, stat: &Stat, print_stat: bool) -> CommandOutput {
+        if print_stat {
+            self.lines.push(dump::stat(stat));
+        }
+        self.value["stat"] = stat_json(stat);
+        self
+    }
+}
+
+/// Draws a bar for each long operation on a subtree.
+pub(crate) fn show_progress() {
+    ops::Progress::observe(|label, total| {
+        let mut bar = command::Progress::items(label, total);
+        Box::new(move |done, found| {
+            if found > 0 {
+                bar.extend(found);
+            }
+            bar.advance(done);
+        })
+    });
+}
+
+/// Prints notices and draws bars on stderr.
+pub(crate) struct StderrObserver;
+
+impl inspect::Observer for StderrObserver {
+    fn notice(&self, line: &str) {
+        command::eprint_line(line);
+    }
+
+    fn begin(&self, label: &'static str, bytes: Option<u64>) -> inspect::OnBytes {
+        match bytes {
+            Some(bytes) => command::Progress::bytes(label, bytes).into_callback(),
+            None => command::Progress::stream(label).into_callback(),
+        }
+    }
+}
+
+/// Formats a size as `du -h` does, such as `1.5M`.
+pub(crate) fn show_bytes(bytes: u64) -> String {
+    let units = [("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10)];
+    let Some((unit, size)) = units.into_iter().find(|(_, size)| bytes >= *size) else {
+        return format!("{bytes}B");
+    };
+
+    let count = bytes as f64 / size as f64;
+    format!("{count:.*}{unit}", usize::from(count < 10.0))
+}
+
+/// Formats each row as a line, with every column as wide as its widest cell.
+pub(crate) fn align_columns<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    let widths: [usize; N] = std::array::from_fn(width);
+    let line = |row: &[String; N]| {
+        let cells = row.iter().enumerate().map(|(n, cell)| format!("{cell:0$}", widths[n]));
+        cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
+    };
+    rows.iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_output_always_includes_stat() {
+        let output = CommandOutput::json_only(serde_json::json!({ "path": "/a" }))
+            .with_stat(&Stat::default(), false);
+        assert!(output.lines.is_empty());
+        assert_eq!(output.value["stat"]["cZxid"], "0x0");
+    }
+}

@@ -1,0 +1,171 @@
+//! Recursive commands: `deleteall`, `tree`, `find`, `grep` and `du`.
+
+use std::cmp::Reverse;
+
+use command::options::{ParsedArgs, flag, value};
+use command::{CommandError, CommandResult, eprint_if_terminal};
+use formats::escape::{escape_field, escape_lines};
+use inspect::usage::Usage;
+use ops::check_path;
+use ops::space::{Measured, measure};
+use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
+use serde_json::{Value, json};
+
+use super::{Command, parse_number};
+use crate::common::output::CommandOutput;
+use crate::shell::Shell;
+
+pub(super) const COMMANDS: &[Command] = &[
+    Command::new("deleteall", "path [-b batch size]", 1, delete_all)
+        .with_options(&[value("b", "Deletes per multi request; the default is 1000")]),
+    Command::new("du", "path", 1, du).extension(),
+    Command::new("find", "path pattern", 2, find).extension(),
+    Command::new("grep", "[-i] path text", 2, grep)
+        .with_options(&[flag("i", "Ignore case")])
+        .extension(),
+    Command::new("tree", "[-L depth] path", 1, tree)
+        .with_options(&[value("L", "Read only this many levels")])
+        .extension(),
+];
+
+const DELETE_FAILED: &str = "Failed to delete some node(s) in the subtree!";
+
+/// Lists the subtree at `path`.
+pub(crate) fn load(shell: &Shell, path: &str) -> CommandResult<Subtree> {
+    let path = check_path(path)?;
+    let client = shell.client()?;
+    shell.wait(Subtree::load(&client, path))?
+}
+
+fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
+    let client = shell.client()?;
+    let batch = args.value("b").map_or(Ok(DELETE_BATCH), str::parse);
+    let batch = batch.map_err(|_| CommandError::new("-b argument must be an int value"))?.max(1);
+
+    let paths = load(shell, args.word(1))?.paths()?;
+    eprint_if_terminal(&format!("deleting {} znodes in subtree {}", paths.len(), args.word(1)));
+    match shell.wait(ops::subtree::delete_all(&client, &paths, batch))? {
+        Ok(()) => Ok(()),
+        Err(cause) if shell.is_strict() => {
+            Err(CommandError::new(format!("{DELETE_FAILED}\n{}", cause.text)))
+        }
+        Err(cause) => {
+            eprint_if_terminal(&cause.text);
+            shell.soft_fail_stderr(DELETE_FAILED)
+        }
+    }
+}
+
+/// Visits the path and the data of each znode in a subtree.
+fn visit_data(shell: &Shell, root: &str, mut visit: impl FnMut(&str, &[u8])) -> CommandResult {
+    let root = check_path(root)?;
+    let client = shell.client()?;
+    shell.wait(async {
+        let mut stream = stream_data(&client, root).await?;
+        while let Some((path, data)) = stream.next().await? {
+            visit(&path, &data);
+        }
+        Ok(())
+    })?
+}
+
+/// Prints the paths in a subtree, including its root, that pass the filter.
+pub(super) fn list(shell: &Shell, path: &str, is_wanted: impl Fn(&str) -> bool) -> CommandResult {
+    let mut found = Vec::new();
+    let listed = load(shell, path)?.visit(|path| {
+        if is_wanted(path) {
+            found.push((path.to_owned(), json!(path)));
+        }
+    });
+    shell.print_output(CommandOutput::list(found));
+    listed
+}
+
+fn tree(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
+    let depth = args.value("L").map_or(Ok(usize::MAX), parse_number)?;
+    let client = shell.client()?;
+    let root = check_path(args.word(1))?;
+    let subtree = shell.wait(Subtree::load_to_depth(&client, root, depth))??;
+    let mut drawn = vec![(root.to_owned(), json!(root))];
+    draw(&subtree, root, "", depth, &mut drawn)?;
+    let count = drawn.len() - 1;
+    let mut output = CommandOutput::rows(drawn);
+    output.lines.push(format!("\n{count} znodes"));
+    shell.print_output(output);
+    Ok(())
+}
+
+fn draw(
+    subtree: &Subtree,
+    path: &str,
+    margin: &str,
+    depth: usize,
+    drawn: &mut Vec<(String, Value)>,
+) -> CommandResult {
+    let children = if depth == 0 { &[] } else { subtree.children(path)? };
+    for (index, child) in children.iter().enumerate() {
+        let is_last = index + 1 == children.len();
+        let (branch, line) =
+            if is_last { ("└── ", "    ") } else { ("├── ", "│   ") };
+        drawn.push((format!("{margin}{branch}{}", name(child)), json!(child)));
+        draw(subtree, child, &format!("{margin}{line}"), depth - 1, drawn)?;
+    }
+    Ok(())
+}
+
+fn name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or_default()
+}
+
+/// The names above a znode, from the top down.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path[..path.len() - name(path).len()].split('/')
+}
+
+fn find(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
+    let pattern = args.word(2);
+    list(shell, args.word(1), |path| matches_pattern(name(path), pattern))
+}
+
+fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
+    let folded = |text: &str| if args.has("i") { text.to_lowercase() } else { text.to_owned() };
+    let wanted = folded(args.word(2));
+    let mut found = Vec::new();
+    visit_data(shell, args.word(1), |path, data| {
+        let text = String::from_utf8_lossy(data);
+        let lines = text.lines().filter(|line| folded(line).contains(&wanted));
+        found.extend(lines.map(|line| (path.to_owned(), line.to_owned())));
+    })?;
+
+    // The order of `ls -R`, in which siblings come before their descendants.
+    found.sort_by(|(one, _), (other, _)| ancestors(one).cmp(ancestors(other)));
+    shell.print_output(CommandOutput::list(found.into_iter().map(|(path, line)| {
+        let row = format!("{}: {}", escape_field(&path), escape_lines(&line));
+        (row, json!({ "path": path, "line": line }))
+    })));
+    Ok(())
+}
+
+fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
+    let root = check_path(args.word(1))?;
+    let client = shell.client()?;
+
+    // All children are listed, so only what is printed or sorted by is kept of each.
+    let row = |it: Usage| (Reverse(it.memory_bytes), it.path, it.znodes, it.bytes);
+    let mut sums = Vec::new();
+    let keep_child = |usage: Usage| sums.extend((usage.depth == 1).then(|| row(usage)));
+    let Measured { total, unreadable, .. } =
+        shell.wait(measure(&client, root, &mut |_, _| {}, keep_child))??;
+    sums.push(row(total));
+    sums.sort_unstable();
+
+    let rows = sums.into_iter().map(|(_, path, znodes, bytes)| {
+        let value =
+            shell.prints_json().then(|| json!({ "path": path, "znodes": znodes, "bytes": bytes }));
+        (format!("{bytes:>12} {znodes:>12}  {path}"), value.unwrap_or_default())
+    });
+    let mut output = CommandOutput::rows(rows);
+    output.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));
+    shell.print_output(output);
+    unreadable.check()
+}
