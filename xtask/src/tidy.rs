@@ -25,6 +25,7 @@ const CRATE_FOLDERS: [&str; 2] = ["crates", "dev"];
 /// The crates whose folders must not import each other in a cycle.
 const ACYCLIC: &[&str] = &[
     "crates/bench",
+    "crates/cli",
     "crates/node",
     "crates/recipes",
     "crates/server",
@@ -43,6 +44,7 @@ pub fn run() -> Result<()> {
         arrows::check()?,
         cycles::check(ACYCLIC, cycles::Scope::Folders)?,
         cycles::check(STRICTLY_ACYCLIC, cycles::Scope::AllModules)?,
+        cycles::check_families()?,
         map::check()?,
         sources::check()?,
         portability::check()?,

@@ -7,6 +7,7 @@ mod sessions;
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -149,7 +150,7 @@ pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
 }
 
-pub(crate) fn run(command: Command) -> CommandResult {
+pub(crate) fn run(command: Command) -> CommandResult<ExitCode> {
     if let Some(notice) = crate::build_profile::unoptimized_notice() {
         command::eprint_line(&format!("note: {notice}"));
     }
@@ -171,7 +172,7 @@ pub(crate) fn run(command: Command) -> CommandResult {
         Command::Null(arguments) => null(arguments).map_err(CommandError::new),
     };
     progress.end();
-    done
+    done.map(|()| ExitCode::SUCCESS)
 }
 
 fn null(arguments: Null) -> Result<(), BenchError> {

@@ -1,6 +1,7 @@
 //! `rookeeper doctor`.
 
 mod arguments;
+mod ensemble_check;
 mod java_server;
 mod members;
 mod security;
@@ -17,13 +18,17 @@ use server::{DoctorReport, EarlierServer, Origin, Progress};
 
 use self::arguments::Request;
 use self::security::SecurityReport;
+#[cfg(not(target_os = "linux"))]
+use crate::linux_only::image;
 use crate::serve::{configure, configure_existing};
 
 pub(crate) use self::arguments::Arguments;
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
-    let checked = Request::parse(arguments).and_then(|request| check(&request));
-    checked.unwrap_or_else(|error| crate::report("error: ", Err(error)))
+pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
+    if let Some(exit_code) = image::restart_with_server_flags() {
+        return Ok(exit_code);
+    }
+    check(&Request::parse(arguments)?)
 }
 
 /// Prints the report, and returns the exit code of its verdict. An error means that there is none.
@@ -80,7 +85,7 @@ fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaCompar
         outln!("\nsecurity");
         security.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
     }
-    let has_valid_limits = print_client_limits(&cli::maintenance::limits::place(config));
+    let has_valid_limits = print_client_limits(&cli::ensemble::limits::place(config));
 
     let heading = format!("\ndata in {}", escape_field(&config.dirs.data_dir.to_string_lossy()));
     let mut report = match with_progress(|progress| DoctorReport::collect(config, progress)) {
@@ -153,7 +158,7 @@ fn find_unreadable_locks(config: &ServerConfig) -> Vec<String> {
 /// Names the settings whose effect has changed, if an earlier release may have run here.
 fn print_upgrade_notes(request: &Request, config: &ServerConfig) {
     let mut notes = config.upgrade_notes.clone();
-    notes.extend(cli::maintenance::limits::place(config).upgrade_note());
+    notes.extend(cli::ensemble::limits::place(config).upgrade_note());
     if notes.is_empty() {
         return;
     }

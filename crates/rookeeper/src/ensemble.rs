@@ -11,10 +11,11 @@ use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::sync::mpsc::{self, SyncSender};
 use std::time::{Duration, Instant};
 
-use command::{eprint_line, outln};
+use command::{CommandError, CommandResult, eprint_line, outln};
 use tree::DigestScheme;
 
 use config_file::ConfigFile;
@@ -66,7 +67,12 @@ pub(crate) struct Arguments {
     java: Option<PathBuf>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> io::Result<()> {
+pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
+    start_and_supervise(arguments).map_err(CommandError::new)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn start_and_supervise(arguments: &Arguments) -> io::Result<()> {
     let ids = 1..=arguments.servers + arguments.observers;
     ids.clone().try_for_each(|id| check_ports(arguments, id))?;
 
@@ -128,7 +134,7 @@ fn random_super_user() -> io::Result<String> {
 }
 
 fn finish_start(servers: &str, super_user: &str, on_quorum: &SyncSender<()>) {
-    if let Err(error) = cli::direct::allow_local_reconfig(servers, super_user, QUORUM_TIMEOUT) {
+    if let Err(error) = cli::ensemble::allow_local_reconfig(servers, super_user, QUORUM_TIMEOUT) {
         return eprint_line(&format!("cannot allow `rookeeper cluster`: {}", error.text));
     }
     // A send fails only while the program exits.

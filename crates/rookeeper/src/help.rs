@@ -1,27 +1,29 @@
 //! The text of `rookeeper --help`, which groups the commands by task.
 
-use clap::Command;
+use clap::{Command, Subcommand};
 
-/// The heading and the commands of each group.
-pub(crate) const GROUPS: [(&str, &[&str]); 8] = [
-    ("Run servers", &["server", "ensemble", "doctor", "certs"]),
-    ("Read and write znodes", &["get", "set", "create", "delete", "ls", "stat", "watch", "shell"]),
-    ("Work with subtrees", &["tree", "du", "find", "cp", "mv", "diff", "export", "import"]),
-    (
-        "Coordinate applications",
-        &[
-            "lock", "elect", "service", "config", "queue", "job", "member", "barrier", "name",
-            "count",
-        ],
-    ),
-    (
-        "Operate an ensemble",
-        &["status", "sessions", "top", "limits", "cluster", "console", "4lw", "bench"],
-    ),
-    ("Back up and maintain data", &["backup", "restore", "history", "undo", "recover", "purge"]),
-    ("Inspect files", &["txnlog", "snapshot", "snapshot-diff", "snapshot-sum", "quorum-dump"]),
-    ("Get help", &["help", "man", "completions"]),
-];
+/// The heading and the commands of each group: those of its family, and those of the binary.
+pub(crate) fn groups() -> [(&'static str, Vec<String>); 8] {
+    [
+        ("Run servers", FOR_SERVERS.map(String::from).into()),
+        ("Read and write znodes", family::<cli::znodes::Command>(&["shell"])),
+        ("Work with subtrees", family::<cli::subtrees::Command>(&[])),
+        ("Coordinate applications", family::<cli::recipes::Command>(&[])),
+        ("Operate an ensemble", family::<cli::ensemble::Command>(&["console", "bench"])),
+        ("Back up and maintain data", family::<cli::data::Command>(&["recover"])),
+        ("Inspect files", family::<cli::files::Command>(&["quorum-dump"])),
+        ("Get help", ["help", "man", "completions"].map(String::from).into()),
+    ]
+}
+
+const FOR_SERVERS: [&str; 4] = ["server", "ensemble", "doctor", "certs"];
+
+fn family<F: Subcommand>(of_binary: &[&str]) -> Vec<String> {
+    let family = F::augment_subcommands(Command::new(""));
+    let visible = family.get_subcommands().filter(|it| !it.is_hide_set()).map(Command::get_name);
+    let own = visible.filter(|name| !FOR_SERVERS.contains(name));
+    own.chain(of_binary.iter().copied()).map(String::from).collect()
+}
 
 /// The limit on the width of a line of help.
 pub(crate) const COLUMNS_MAX: usize = 100;
@@ -32,7 +34,7 @@ pub(crate) fn group_commands(mut binary: Command) -> Command {
     binary.build();
 
     let style = *binary.get_styles().get_header();
-    let groups = GROUPS.map(|(heading, names)| {
+    let groups = groups().map(|(heading, names)| {
         let commands = names.iter().filter_map(|name| binary.find_subcommand(name));
         let mut group = Command::new(heading)
             .subcommands(commands.enumerate().map(|(index, it)| it.clone().display_order(index)))
@@ -60,7 +62,7 @@ mod tests {
         binary.build();
         let visible = binary.get_subcommands().filter(|command| !command.is_hide_set());
         let mut visible: Vec<&str> = visible.map(Command::get_name).collect();
-        let mut grouped = GROUPS.map(|(_, names)| names).concat();
+        let mut grouped = groups().map(|(_, names)| names).concat();
         visible.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(grouped, visible);

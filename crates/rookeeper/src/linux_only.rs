@@ -1,9 +1,9 @@
 //! The commands that need Linux, as other systems have them: they say so, and fail.
 
-use command::{CommandError, CommandResult};
+use command::CommandError;
 
-fn refuse(command: &str) -> CommandResult {
-    Err(CommandError::usage(format!("`rookeeper {command}` needs Linux")))
+fn refuse(command: &str) -> CommandError {
+    CommandError::usage(format!("`rookeeper {command}` needs Linux"))
 }
 
 pub(crate) mod bench {
@@ -13,8 +13,10 @@ pub(crate) mod bench {
         Any(Vec<String>),
     }
 
-    pub(crate) fn run(Command::Any(words): Command) -> command::CommandResult {
-        super::refuse(&format!("bench {}", words[0]))
+    pub(crate) fn run(
+        Command::Any(words): Command,
+    ) -> command::CommandResult<std::process::ExitCode> {
+        Err(super::refuse(&format!("bench {}", words[0])))
     }
 }
 
@@ -25,7 +27,7 @@ pub(crate) mod image {
     pub(crate) struct Arguments {}
 
     pub(crate) fn run(_: &Arguments) -> ExitCode {
-        crate::report("error: ", super::refuse("image"))
+        crate::report(&super::refuse("image"))
     }
 
     pub(crate) fn restart_with_server_flags() -> Option<ExitCode> {

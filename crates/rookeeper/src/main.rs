@@ -25,16 +25,11 @@ mod serve;
 mod web_console;
 
 use std::ffi::OsString;
-use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
-use cli::certs;
 use cli::common::local::MemberConfig;
-use cli::direct::undo;
-use cli::history;
-use cli::maintenance::{backup, limits, purge, read_setting, restore};
-use command::{ClosedOutput, CommandError, CommandResult};
+use command::{ClosedOutput, Color, CommandError, CommandResult, eprint_colored};
 
 #[cfg(not(target_os = "linux"))]
 use self::linux_only::{bench, image};
@@ -76,44 +71,6 @@ enum Command {
     /// safe to use while a server is running.
     Doctor(doctor::Arguments),
 
-    /// Create certificates for TLS, and print the zoo.cfg lines that use them.
-    ///
-    /// The first run creates one CA for members and one for clients, and later runs add
-    /// certificates from them. No file is overwritten. Apache ZooKeeper reads the files too.
-    Certs(certs::Arguments),
-
-    /// Show who changed a znode or a subtree, and what it held at an earlier moment.
-    ///
-    /// Reads the snapshots and logs of a data directory, also while its server runs, of an archive
-    /// of `rookeeper backup`, or of a server through its AdminServer. A local server without a
-    /// zoo.cfg, and `rookeeper ensemble`, need no option.
-    History(Box<history::Arguments>),
-
-    /// Bring a subtree back to an earlier moment, while the ensemble serves.
-    ///
-    /// Restores data, ACLs and sequence counters with ordinary writes, and leaves ephemeral znodes
-    /// alone. It prints the plan, and applies it only with --yes. The exit code is 1 if a znode is
-    /// skipped or a concurrent change stops it, and 125 if the connection fails.
-    Undo(Box<undo::Arguments>),
-
-    /// List, set or remove the client limits of the member on this machine.
-    ///
-    /// A change needs no restart. The command returns once the server has put it in force.
-    Limits(limits::Arguments),
-
-    /// Write a verified archive of a server's data.
-    ///
-    /// Reads the data directory, also while its server runs, or downloads a snapshot from the
-    /// AdminServer. With the zoo.cfg of a running member, or with --server, the archive holds every
-    /// write that the ensemble has acknowledged.
-    Backup(Box<backup::Arguments>),
-
-    /// Build a data directory from an archive of `rookeeper backup`.
-    ///
-    /// Run it with the same archive and options on every member. The restored data has no sessions
-    /// and no ephemeral znodes. If the command fails, nothing has changed.
-    Restore(restore::Arguments),
-
     /// Repair the data directory of a stopped server.
     #[command(subcommand)]
     #[command(after_help = "Example:\n  rookeeper recover resync conf/zoo.cfg")]
@@ -124,74 +81,31 @@ enum Command {
     QuorumDump(quorum_dump::Arguments),
 
     #[command(flatten)]
-    Direct(cli::direct::Command),
+    Znodes(cli::znodes::Command),
 
     #[command(flatten)]
-    Subtree(cli::direct::SubtreeCommand),
+    Subtrees(cli::subtrees::Command),
 
     #[command(flatten)]
-    Space(cli::direct::SpaceCommand),
+    Operations(cli::ensemble::Command),
+
+    #[command(flatten)]
+    Data(cli::data::Command),
+
+    #[command(flatten)]
+    Files(cli::files::Command),
 
     /// Run the commands of ZooKeeper's zkCli.sh, and more, at a prompt or from a script.
-    Shell(cli::Invocation),
+    Shell(cli::shell::Invocation),
 
     #[command(flatten)]
-    Recipe(cli::recipes::Command),
+    Recipes(cli::recipes::Command),
 
     #[command(hide = true)]
     Guarded(cli::recipes::Guarded),
 
     #[command(hide = true)]
-    ReadSetting(read_setting::Arguments),
-
-    #[command(hide = true)]
     Image(image::Arguments),
-
-    /// Print a transaction log, repair its checksums, or truncate it, as zkTxnLogToolkit.sh does.
-    // The toolkit prints its own help, as Apache's does.
-    #[command(
-        disable_help_flag = true,
-        override_usage = "rookeeper txnlog [-d | -r [-v] [-y] | -c -z ZXID] FILE"
-    )]
-    #[command(after_help = "Example:\n  rookeeper txnlog data/version-2/log.1")]
-    Txnlog(ToolArguments),
-
-    /// Print the contents of a snapshot file, as zkSnapShotToolkit.sh does.
-    ///
-    /// -d also prints the data of each znode, in base64. -json prints the tree in the format of
-    /// ncdu.
-    #[command(override_usage = "rookeeper snapshot [-d | -json] FILE")]
-    #[command(after_help = "Example:\n  rookeeper snapshot -d data/version-2/snapshot.0")]
-    Snapshot(ToolArguments),
-
-    /// Compare two snapshot files, as zkSnapshotComparer.sh does.
-    ///
-    /// Prints the subtrees that differ by more than BYTES of data or NODES descendants. -d prints
-    /// every comparison, and -i asks what to compare next.
-    #[command(
-        override_usage = "rookeeper snapshot-diff -l LEFT -r RIGHT -b BYTES -n NODES [-d] [-i]"
-    )]
-    #[command(
-        after_help = "Example:\n  rookeeper snapshot-diff -l snapshot.0 -r snapshot.2a -b 0 -n 0"
-    )]
-    SnapshotDiff(ToolArguments),
-
-    /// Print the size of each subtree in a snapshot, as zkSnapshotRecursiveSummaryToolkit.sh does.
-    ///
-    /// Starts at PATH and prints DEPTH levels; 0 prints all.
-    #[command(override_usage = "rookeeper snapshot-sum FILE PATH DEPTH")]
-    #[command(after_help = "Example:\n  rookeeper snapshot-sum data/version-2/snapshot.0 / 2")]
-    SnapshotSum(ToolArguments),
-
-    /// Remove old logs and snapshots, as zkCleanup.sh does.
-    ///
-    /// Keeps the newest COUNT snapshots, at least 3, and the logs that they need. It also keeps
-    /// what the server's rookeeper.historyRetention needs.
-    #[command(
-        override_usage = "rookeeper purge (--config ZOO.CFG | DATA_LOG_DIR [DATA_DIR]) -n COUNT"
-    )]
-    #[command(after_help = "Example:\n  rookeeper purge /var/lib/zookeeper -n 3")]
-    Purge(purge::Arguments),
 
     /// Benchmark any server that implements ZooKeeper's client protocol.
     #[command(subcommand)]
@@ -207,35 +121,13 @@ enum Command {
     Man(reference::Man),
 }
 
-/// Arguments that are passed to a tool unchanged.
-#[derive(clap::Args)]
-struct ToolArguments {
-    /// The arguments of the corresponding ZooKeeper script.
-    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-    arguments: Vec<String>,
-}
-
-/// Prints a command's error after `prefix`, and returns its exit code.
-fn report(prefix: &str, result: CommandResult) -> ExitCode {
-    let Err(error) = result else { return ExitCode::SUCCESS };
-    if !error.text.is_empty() {
-        command::eprint_line(&format!("{prefix}{}", error.text));
-    }
-    error.exit_code.into()
-}
-
-/// Like [`report`], for a command whose only exit code for a failure is 1.
-fn report_failure(prefix: &str, result: Result<(), impl Display>) -> ExitCode {
-    report(prefix, result.map_err(CommandError::new))
-}
-
 /// The command line, with the options of `zkCli.sh` and find(1) translated for clap.
 fn command_line() -> Vec<OsString> {
     let mut arguments = std::env::args_os();
     let mut line: Vec<OsString> = arguments.by_ref().take(2).collect();
     match line.get(1).and_then(|subcommand| subcommand.to_str()) {
-        Some("shell") => line.extend(cli::translate_shell_arguments(arguments)),
-        Some("find") => line.extend(cli::direct::translate_find_arguments(arguments)),
+        Some("shell") => line.extend(cli::shell::translate_shell_arguments(arguments)),
+        Some("find") => line.extend(cli::subtrees::translate_find_arguments(arguments)),
         _ => line.extend(arguments),
     }
     line
@@ -269,9 +161,9 @@ fn check_operator(command: &Command, matches: &ArgMatches) -> CommandResult {
         // A benchmark measures the port that clients use.
         Command::Bench(_) => Ok(()),
         // The health of the other members matters most while this one is down.
-        Command::Direct(cli::direct::Command::Status(_)) => Ok(()),
+        Command::Operations(cli::ensemble::Command::Status(_)) => Ok(()),
         // Other codes could be taken for those of the job.
-        Command::Recipe(_) => {
+        Command::Recipes(_) => {
             member.check_access().map_err(|it| it.with_exit_code(CommandError::UNAVAILABLE))
         }
         _ => member.check_access(),
@@ -280,75 +172,69 @@ fn check_operator(command: &Command, matches: &ArgMatches) -> CommandResult {
 
 fn main() -> ExitCode {
     build_profile::abort_on_panic(std::panic::take_hook());
-    platform::process::run_main(parse_and_run)
+    platform::process::run_main(|| parse_and_run().unwrap_or_else(|error| report(&error)))
 }
 
-fn parse_and_run() -> ExitCode {
+/// Prints the error of any command, and returns its exit code.
+fn report(error: &CommandError) -> ExitCode {
+    if !error.text.is_empty() {
+        eprint_colored(Color::Red, &format!("rookeeper: {}", error.text));
+    }
+
+    // Unlike in the shell, a lost connection has its own exit code.
+    if ops::is_connection_error(error.code) {
+        return CommandError::UNAVAILABLE.into();
+    }
+    error.exit_code.into()
+}
+
+fn parse_and_run() -> CommandResult<ExitCode> {
     let seconds = env!("ROOKEEPER_COMMIT_SECONDS").parse().unwrap_or(0);
     server::version::set_build(env!("ROOKEEPER_COMMIT"), seconds);
+    cli::common::set_version(server::version::full_version());
+
     let matches = parse_command_line();
     if prints_json(&matches) {
         command::on_closed_output(ClosedOutput::Fail);
     }
-    match Arguments::from_arg_matches(&matches) {
-        Ok(arguments) => run(arguments.command, innermost(&matches)),
-        Err(error) => report("", Err(CommandError::usage(error))),
+    let Arguments { command } = Arguments::from_arg_matches(&matches)
+        .map_err(|error| CommandError::usage(error.to_string().trim_start_matches("error: ")))?;
+
+    allocator::settle_huge_pages(matches!(command, Command::Server(_)));
+    check_operator(&command, innermost(&matches))?;
+    match command {
+        // These run as a container's first process, and start no children of their own.
+        Command::Server(_) | Command::Console(_) => platform::process::reap_adopted_children(),
+        Command::Recipes(_) => logging::recipes::start(),
+        _ => {}
     }
+    run(command)
 }
 
-fn run(command: Command, matches: &ArgMatches) -> ExitCode {
-    allocator::settle_huge_pages(matches!(command, Command::Server(_)));
-    if let Err(error) = check_operator(&command, matches) {
-        return report("rookeeper: ", Err(error));
-    }
-
-    // These run as a container's first process, and start no children of their own.
-    if matches!(command, Command::Server(_) | Command::Console(_)) {
-        platform::process::reap_adopted_children();
-    }
-
+fn run(command: Command) -> CommandResult<ExitCode> {
     match command {
+        Command::Znodes(command) => command.run(),
+        Command::Subtrees(command) => command.run(),
+        Command::Recipes(command) => command.run(),
+        Command::Operations(command) => command.run(),
+        Command::Data(command) => command.run(),
+        Command::Files(command) => command.run(),
+        Command::Shell(command) => command.run(),
+        Command::Guarded(command) => command.run(),
+
         Command::Server(arguments) => serve::run(&arguments),
-        Command::Ensemble(it) => report_failure("rookeeper ensemble: ", ensemble::run(&it)),
-        Command::Console(it) => report("rookeeper console: ", web_console::run(*it)),
-        Command::Doctor(it) => {
-            image::restart_with_server_flags().unwrap_or_else(|| doctor::run(&it))
-        }
-        Command::Certs(it) => report_failure("error: ", certs::run(&it)),
-        Command::Backup(it) => {
-            report_failure("backup failed: ", backup::run(&it, server::version::full_version()))
-        }
-        Command::Restore(it) => {
-            report_failure("restore failed, and changed nothing: ", restore::run(&it))
-        }
-        Command::History(it) => report("error: ", history::run(&it)),
-        Command::Undo(it) => {
-            undo::run(*it).map_or_else(|error| report("rookeeper: ", Err(error)), ExitCode::from)
-        }
-        Command::Limits(it) => report("error: ", limits::run(&it)),
-        Command::Recover(command) => report("", recover::run(&command)),
-        Command::QuorumDump(it) => report_failure("", quorum_dump::run(&it)),
-        Command::Txnlog(it) => report("", cli::files::txnlog(&it.arguments)),
-        Command::Snapshot(it) => report("", cli::files::show_snapshot(&it.arguments)),
-        Command::SnapshotDiff(it) => report("", cli::files::compare(&it.arguments)),
-        Command::SnapshotSum(it) => report("", cli::files::summarize(&it.arguments)),
-        Command::Purge(it) => report("", purge::run(&it)),
-        Command::Shell(invocation) => cli::run(invocation, server::version::full_version()).into(),
-        Command::Direct(command) => cli::direct::run(command).into(),
-        Command::Subtree(command) => command.run().into(),
-        Command::Space(command) => command.run().into(),
-        Command::Recipe(command) => {
-            logging::recipes::start();
-            let has_child = matches!(matches.try_get_raw("command"), Ok(Some(_)));
-            cli::recipes::run(&command, has_child).into()
-        }
-        Command::ReadSetting(arguments) => read_setting::run(&arguments),
-        Command::Image(arguments) => image::run(&arguments),
-        Command::Guarded(command) => ExitCode::from(command.run()),
-        Command::Bench(command) => report("error: ", bench::run(command)),
+        Command::Ensemble(arguments) => ensemble::run(&arguments),
+        Command::Console(arguments) => web_console::run(*arguments),
+        Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Recover(command) => recover::run(&command),
+        Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
+        Command::Bench(command) => bench::run(command),
         Command::Completions(arguments) => {
             reference::completions(&arguments, &Arguments::command())
         }
         Command::Man(arguments) => reference::man(&arguments, Arguments::command()),
+
+        // The image's programs write their errors to the container's log.
+        Command::Image(arguments) => Ok(image::run(&arguments)),
     }
 }

@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::ExitCode;
 
-use command::outln;
+use command::{CommandError, CommandResult, outln};
 use server::capture::{Chunk, messages};
 
 #[derive(clap::Args)]
@@ -14,7 +15,12 @@ pub(crate) struct Arguments {
     capture: PathBuf,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<(), String> {
+pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
+    dump(arguments).map_err(CommandError::new)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn dump(arguments: &Arguments) -> Result<(), String> {
     let shown = arguments.capture.display();
     let text =
         fs::read_to_string(&arguments.capture).map_err(|error| format!("{shown}: {error}"))?;

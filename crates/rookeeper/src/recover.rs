@@ -3,6 +3,7 @@
 mod lost_quorum;
 
 use std::error::Error;
+use std::process::ExitCode;
 
 use cli::common::server_config::take_config;
 use command::{CommandError, CommandResult, outln};
@@ -19,7 +20,8 @@ pub(crate) enum Command {
     ///
     /// A server refuses to start if transactions that were durable are missing (synced-lost). This
     /// command gives those transactions up. In an ensemble, use it only if no member has
-    /// them; to repair one member of a serving ensemble, use `resync`.
+    /// them; to repair one member of a serving ensemble, use `resync`. It also removes the newest
+    /// logs if they have no transactions.
     ///
     /// Example: rookeeper recover accept-restored --config conf/zoo.cfg
     AcceptRestored(Configuration),
@@ -102,8 +104,8 @@ impl Configuration {
 
 type Outcome = Result<(), Box<dyn Error>>;
 
-pub(crate) fn run(command: &Command) -> CommandResult {
-    match command {
+pub(crate) fn run(command: &Command) -> CommandResult<ExitCode> {
+    let done = match command {
         Command::AcceptRestored(configuration) => run_on(configuration, accept_restored),
         Command::Resync(configuration) => run_on(configuration, resync),
         Command::KeepHistory(configuration) => run_on(configuration, keep_history),
@@ -115,7 +117,8 @@ pub(crate) fn run(command: &Command) -> CommandResult {
         Command::NewId { name, configuration } => {
             run_on(configuration, |config, directory| new_id(name, config, directory))
         }
-    }
+    };
+    done.map(|()| ExitCode::SUCCESS)
 }
 
 fn run_on(

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::{fs, io};
 
-use command::{eprint_line, write_output};
+use command::{CommandError, CommandResult, write_output};
 
 #[derive(clap::Args)]
 pub(crate) struct Completions {
@@ -23,7 +23,7 @@ pub(crate) struct Man {
     directory: Option<PathBuf>,
 }
 
-pub(crate) fn completions(arguments: &Completions, all: &clap::Command) -> ExitCode {
+pub(crate) fn completions(arguments: &Completions, all: &clap::Command) -> CommandResult<ExitCode> {
     // The generator would offer the hidden subcommands too.
     let mut command = clap::Command::new("rookeeper")
         .version(env!("CARGO_PKG_VERSION"))
@@ -33,17 +33,13 @@ pub(crate) fn completions(arguments: &Completions, all: &clap::Command) -> ExitC
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut command, "rookeeper", &mut script);
     write_output(&script);
-    ExitCode::SUCCESS
+    Ok(ExitCode::SUCCESS)
 }
 
-pub(crate) fn man(arguments: &Man, command: clap::Command) -> ExitCode {
-    let Err(error) = write_pages(arguments, command) else { return ExitCode::SUCCESS };
+pub(crate) fn man(arguments: &Man, command: clap::Command) -> CommandResult<ExitCode> {
+    let Err(error) = write_pages(arguments, command) else { return Ok(ExitCode::SUCCESS) };
     let place = arguments.directory.as_ref().map(|path| format!(" to {}", path.display()));
-    eprint_line(&format!(
-        "rookeeper: cannot write man pages{}: {error}",
-        place.unwrap_or_default()
-    ));
-    ExitCode::FAILURE
+    Err(CommandError::new(format!("cannot write man pages{}: {error}", place.unwrap_or_default())))
 }
 
 fn write_pages(arguments: &Man, command: clap::Command) -> io::Result<()> {

@@ -71,7 +71,7 @@ pub(crate) struct Arguments {
     words: Vec<String>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> ExitCode {
+pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
     // clap leaves options after the first operand in `words`, so extract the switches here.
     let mut words = arguments.words.clone();
     let mut take_switch = |name| words.extract_if(.., |word| word == name).count() > 0;
@@ -82,13 +82,10 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     // The handlers come first, so that no signal leaves the folder behind.
     let mut signals = Signals::install().map_err(start_error);
     let create_folder = || tempfile::Builder::new().prefix("rookeeper-").tempdir();
-    let folder = match is_temporary.then(create_folder).transpose() {
-        Ok(folder) => folder,
-        Err(error) => {
-            eprintln!("cannot create a temporary folder: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
+    let folder = is_temporary
+        .then(create_folder)
+        .transpose()
+        .map_err(|it| CommandError::new(format!("cannot create a temporary folder: {it}")))?;
 
     // Like a JVM, the server runs without the entry where it cannot be written.
     let _jps_entry = is_listed_in_jps.then(|| JpsEntry::create(&java_command(&words)));
@@ -98,7 +95,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     let configure = move || configure_in(&words, temporary_dir.as_deref());
     let read = |signals: &mut Signals| signals.during_start(move |_| configure());
     let config = match signals.as_mut().map(read) {
-        Ok(Ok(Err(end))) => return exit_code(Ok(end)),
+        Ok(Ok(Err(end))) => return Ok(exit_code(Ok(end))),
         Ok(Ok(Ok(config))) => config,
         Ok(Err(error)) => Err(start_error(error)),
         Err(error) => Err(CommandError::new(&error.text)),
@@ -113,8 +110,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
     if let Err(error) = logging::start(format, arguments.log_file.as_deref(), arguments.log_console)
     {
         let path = arguments.log_file.as_deref().unwrap_or(Path::new("standard error"));
-        eprintln!("cannot open log file {}: {error}", path.display());
-        return ExitCode::FAILURE;
+        return Err(CommandError::new(format!("cannot open log file {}: {error}", path.display())));
     }
     if json && like_java.is_some() {
         tracing::warn!("rookeeper.logFormat has no effect with --log-json");
@@ -128,7 +124,7 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         code = ExitCode::FAILURE;
     }
     logging::finish();
-    code
+    Ok(code)
 }
 
 /// The main class and its arguments, which follow the JVM's flags.

@@ -50,7 +50,7 @@ pub(crate) fn exports() -> Vec<Vec<u8>> {
 pub(crate) fn settings(bytes: &[u8]) {
     // YAML aliases multiply a document up to their own limit, which is above that of a target.
     if bytes.split(|byte| *byte == b'*').count() <= 3 {
-        cli::fuzz::settings(bytes);
+        cli::recipes::fuzz::settings(bytes);
     }
 }
 

@@ -33,6 +33,25 @@ pub(super) fn check(crates: &[&str], scope: Scope) -> Result<Vec<String>> {
     Ok(found)
 }
 
+/// Checks that a family of commands uses no other family. Only the shell may.
+pub(super) fn check_families() -> Result<Vec<String>> {
+    imports_between_families(&|file| text(&Path::new("crates/cli/src").join(file)).ok())
+}
+
+fn imports_between_families(read: ReadFile<'_>) -> Result<Vec<String>> {
+    let mut imports = Imports::default();
+    imports.scan_file(read, &[])?;
+
+    let mut found = Vec::new();
+    for (family, uses) in imports.uses.iter().filter(|(family, _)| *family != "shell") {
+        for (used, file) in uses.iter().filter(|(used, _)| *used != family && *used != "common") {
+            found
+                .push(format!("crates/cli/src/{file} uses {used}; move the shared part to common"));
+        }
+    }
+    Ok(found)
+}
+
 /// Returns the text of a file under `src`, if it exists.
 type ReadFile<'a> = &'a dyn Fn(&str) -> Option<String>;
 
@@ -259,6 +278,16 @@ mod tests {
         ] {
             assert_eq!(check(source).unwrap(), [""; 0], "{source}");
         }
+    }
+
+    #[test]
+    fn only_the_shell_may_use_another_family() {
+        let read = |file: &str| match file {
+            "lib.rs" => Some("mod data; mod files; mod shell;".to_owned()),
+            _ => Some("use crate::{common::A, files::B};".to_owned()),
+        };
+        let found = imports_between_families(&read).unwrap();
+        assert!(matches!(&found[..], [it] if it.contains("data.rs uses files")), "{found:?}");
     }
 
     #[test]

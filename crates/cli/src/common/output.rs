@@ -1,7 +1,10 @@
 //! Command output: lines of text, or one line of JSON with `--json`.
 
-use command::print_line;
-use formats::escape::{escape_field, escape_json};
+use std::io::{self, IsTerminal};
+use std::process::ExitCode;
+
+use command::{CommandResult, eprint_line, print_line, write_output};
+use formats::escape::{escape_bytes, escape_field, escape_json};
 use ops::stat_json;
 use rookeeper_client::Stat;
 use serde_json::Value;
@@ -57,6 +60,25 @@ impl CommandOutput {
     }
 }
 
+/// Prints a znode's data: unchanged for a pipe or a file, and escaped for a terminal.
+pub(crate) fn print_data(data: &[u8]) {
+    if !io::stdout().is_terminal() {
+        write_output(data);
+    } else if !data.is_empty() {
+        print_line(&escape_bytes(data.strip_suffix(b"\n").unwrap_or(data)));
+    }
+}
+
+/// Ends a command that stands in for one of Apache's tools. Scripts compare their stderr too, so
+/// the error is printed as it is.
+pub(crate) fn exit_like_apache(result: CommandResult) -> ExitCode {
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    if !error.text.is_empty() {
+        eprint_line(&error.text);
+    }
+    error.exit_code.into()
+}
+
 /// Draws a bar for each long operation on a subtree.
 pub(crate) fn show_progress() {
     ops::Progress::observe(|label, total| {
@@ -75,7 +97,7 @@ pub(crate) struct StderrObserver;
 
 impl inspect::Observer for StderrObserver {
     fn notice(&self, line: &str) {
-        command::eprint_line(line);
+        eprint_line(line);
     }
 
     fn begin(&self, label: &'static str, bytes: Option<u64>) -> inspect::OnBytes {

@@ -1,6 +1,6 @@
 //! The event loops in which commands run.
 
-use command::{CommandError, CommandResult};
+use command::{ClosedOutput, CommandError, CommandResult, on_closed_output};
 
 pub(crate) fn event_loop() -> CommandResult<tokio::runtime::Runtime> {
     let failed = |error| CommandError::unavailable(format!("cannot start the event loop: {error}"));
@@ -23,8 +23,15 @@ pub fn block_on<T>(work: impl Future<Output = CommandResult<T>>) -> CommandResul
     run_to_end(event_loop()?, work)
 }
 
+/// Runs the work of a command that talks to servers and prints a result.
+pub(crate) fn run_client<T>(work: impl Future<Output = CommandResult<T>>) -> CommandResult<T> {
+    on_closed_output(ClosedOutput::Fail);
+    super::output::show_progress();
+    run_to_end(background_event_loop()?, work)
+}
+
 /// Runs `work`, and then ends the event loop.
-pub(crate) fn run_to_end<T>(runtime: tokio::runtime::Runtime, work: impl Future<Output = T>) -> T {
+fn run_to_end<T>(runtime: tokio::runtime::Runtime, work: impl Future<Output = T>) -> T {
     let result = runtime.block_on(work);
     // A name lookup that timed out must not delay the exit.
     runtime.shutdown_background();

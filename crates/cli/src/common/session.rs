@@ -1,11 +1,20 @@
 //! Opens and closes the session of a command.
 
-use command::{CommandError, CommandResult, eprint_line};
-use rookeeper_client::{Client, State, validate_path};
+use std::time::Duration;
+
+use command::{Color, CommandError, CommandResult, eprint_colored, eprint_line};
+use ops::{ClientSettings, close_session};
+use rookeeper_client::{Client, ClientBuilder, State, validate_path};
 
 use super::connection::{
     ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
 };
+use super::runtime::run_client;
+
+/// The defaults of a client that keeps trying: its session timeout, as in `zkCli.sh`, and how long
+/// a request waits for a connection.
+pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 // The options of every command that uses a session. A doc comment would become its help.
 #[derive(clap::Args)]
@@ -16,6 +25,40 @@ pub(crate) struct Options {
 
     #[command(flatten, next_help_heading = "Connection")]
     pub(crate) connection: ConnectionOptions,
+}
+
+/// Runs `work` with a session that keeps pinging while the output blocks, and closes the session.
+pub(crate) fn with_session<T>(
+    connection: &ConnectionOptions,
+    work: impl AsyncFnOnce(&Client) -> CommandResult<T>,
+) -> CommandResult<T> {
+    run_client(async {
+        let client = open_session(connection).await?;
+
+        let result = work(&client).await.map_err(|error| explain_session_error(&client, error));
+        close_session(&client).await;
+        connection.explain(result).await
+    })
+}
+
+/// Starts a client, and reports at once why it has no session, followed by `after_report`. The
+/// client keeps trying, since a server may be starting.
+pub(crate) fn start_client(
+    connect: ClientBuilder,
+    settings: ClientSettings,
+    after_report: impl FnOnce() + Send + 'static,
+) -> CommandResult<Client> {
+    let servers = connect.servers().map_err(CommandError::new)?;
+    let client = connect.start().map_err(CommandError::new)?;
+
+    let watched = client.clone();
+    tokio::spawn(async move {
+        if let Some(problem) = diagnose_connection(&watched, &servers, &settings).await {
+            eprint_colored(Color::Yellow, &format!("{}; retrying", problem.reason()));
+            after_report();
+        }
+    });
+    Ok(client)
 }
 
 /// Replaces the error of a request with its cause, if that lies in the session.

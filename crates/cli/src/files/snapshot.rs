@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::io;
 use std::path::Path;
+use std::process::ExitCode;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use base::Zxid;
@@ -16,6 +17,9 @@ use formats::escape::escape_json;
 use inspect::usage::{Totals, Usage, ZnodeSize, identify_snapshot};
 use storage::{RealDisk, load_snapshot};
 use tree::Tree;
+
+use super::ToolArguments;
+use crate::common::output::exit_like_apache;
 
 const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
@@ -53,11 +57,29 @@ fn data_len(tree: &Tree, path: &str) -> usize {
     tree.node(path).and_then(|node| node.data()).map_or(0, <[u8]>::len)
 }
 
+/// Print the contents of a snapshot file, as zkSnapShotToolkit.sh does.
+///
+/// -d also prints the data of each znode, in base64. -json prints the tree in the format of
+/// ncdu.
+#[derive(clap::Args)]
+#[command(override_usage = "rookeeper snapshot [-d | -json] FILE")]
+#[command(after_help = "Example:\n  rookeeper snapshot -d data/version-2/snapshot.0")]
+pub struct Snapshot {
+    #[command(flatten)]
+    tool: ToolArguments,
+}
+
+impl Snapshot {
+    pub(super) fn run(self) -> CommandResult<ExitCode> {
+        Ok(exit_like_apache(show(&self.tool.arguments)))
+    }
+}
+
 /// Prints the znodes and sessions in a snapshot.
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid or the snapshot cannot be loaded.
-pub fn show(arguments: &[String]) -> CommandResult {
+fn show(arguments: &[String]) -> CommandResult {
     let is_given = |option: &str| arguments.iter().any(|argument| argument == option);
     let mut files =
         arguments.iter().filter(|argument| !["-d", "-json"].contains(&argument.as_str()));
@@ -157,12 +179,29 @@ snapshot_file:    path to the zookeeper snapshot
 starting_node:    the path in the zookeeper tree where the traversal should begin
 max_depth:        maximum depth to print, or 0 for no limit; totals always cover the whole subtree";
 
+/// Print the size of each subtree in a snapshot, as zkSnapshotRecursiveSummaryToolkit.sh does.
+///
+/// Starts at PATH and prints DEPTH levels; 0 prints all.
+#[derive(clap::Args)]
+#[command(override_usage = "rookeeper snapshot-sum FILE PATH DEPTH")]
+#[command(after_help = "Example:\n  rookeeper snapshot-sum data/version-2/snapshot.0 / 2")]
+pub struct SnapshotSum {
+    #[command(flatten)]
+    tool: ToolArguments,
+}
+
+impl SnapshotSum {
+    pub(super) fn run(self) -> CommandResult<ExitCode> {
+        Ok(exit_like_apache(summarize(&self.tool.arguments)))
+    }
+}
+
 /// Prints the descendant count and data size of each znode that has children.
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid, the snapshot cannot be loaded, or the starting
 /// znode does not exist.
-pub fn summarize(arguments: &[String]) -> CommandResult {
+fn summarize(arguments: &[String]) -> CommandResult {
     let [file, start, depth] = arguments else { return Err(CommandError::usage(SUMMARY_USAGE)) };
     let depth: usize = depth.parse().map_err(|_| CommandError::usage(SUMMARY_USAGE))?;
     let (tree, _) = load(file)?;
@@ -294,12 +333,32 @@ impl Layers {
     }
 }
 
+/// Compare two snapshot files, as zkSnapshotComparer.sh does.
+///
+/// Prints the subtrees that differ by more than BYTES of data or NODES descendants. -d prints
+/// every comparison, and -i asks what to compare next.
+#[derive(clap::Args)]
+#[command(override_usage = "rookeeper snapshot-diff -l LEFT -r RIGHT -b BYTES -n NODES [-d] [-i]")]
+#[command(
+    after_help = "Example:\n  rookeeper snapshot-diff -l snapshot.0 -r snapshot.2a -b 0 -n 0"
+)]
+pub struct SnapshotDiff {
+    #[command(flatten)]
+    tool: ToolArguments,
+}
+
+impl SnapshotDiff {
+    pub(super) fn run(self) -> CommandResult<ExitCode> {
+        Ok(exit_like_apache(compare(&self.tool.arguments)))
+    }
+}
+
 /// Prints the subtrees in which two snapshots differ by more than a threshold of bytes or znodes.
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid, a snapshot cannot be loaded, or interactive input
 /// ends early.
-pub fn compare(arguments: &[String]) -> CommandResult {
+fn compare(arguments: &[String]) -> CommandResult {
     let args = Options::any(COMPARE).parse(arguments).map_err(CommandError::usage)?;
     let missing: Vec<&str> =
         COMPARE[..4].iter().map(|option| option.name).filter(|option| !args.has(option)).collect();

@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 
 use command::options::{OptionSpec, Options, ParsedArgs, flag, value};
 use command::{
@@ -13,7 +14,9 @@ use command::{
 use platform::file::NewFile;
 use storage::frame_entry;
 
+use super::ToolArguments;
 use super::records;
+use crate::common::output::exit_like_apache;
 use crate::common::owner::become_owner;
 
 /// The options of `rookeeper txnlog`.
@@ -39,12 +42,31 @@ const MODE: u32 = 0o666;
 /// The marker at the end of each entry.
 const END: u8 = b'B';
 
+/// Print a transaction log, repair its checksums, or truncate it, as zkTxnLogToolkit.sh does.
+#[derive(clap::Args)]
+// The toolkit prints its own help, as Apache's does.
+#[command(
+    disable_help_flag = true,
+    override_usage = "rookeeper txnlog [-d | -r [-v] [-y] | -c -z ZXID] FILE"
+)]
+#[command(after_help = "Example:\n  rookeeper txnlog data/version-2/log.1")]
+pub struct Txnlog {
+    #[command(flatten)]
+    tool: ToolArguments,
+}
+
+impl Txnlog {
+    pub(super) fn run(self) -> CommandResult<ExitCode> {
+        Ok(exit_like_apache(run_toolkit(&self.tool.arguments)))
+    }
+}
+
 /// Runs the toolkit with the arguments of `zkTxnLogToolkit.sh`.
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid, a file cannot be read or written, the log is
 /// damaged, or the user aborts a repair.
-pub fn run(arguments: &[String]) -> CommandResult {
+fn run_toolkit(arguments: &[String]) -> CommandResult {
     let args = Options::any(OPTIONS).parse(arguments);
     let args =
         args.map_err(|text| CommandError::new(strip_exception_class(&text) + "\n\n" + &usage()))?;

@@ -8,7 +8,11 @@ use super::child::{ChildIo, run_unconditionally};
 use super::context::{CommandContext, RecipeCommand};
 use super::{Connection, Outcome, TIMED_OUT, default_id, to_message};
 
+/// Block processes until a barrier is removed, or until all have arrived.
 #[derive(clap::Subcommand)]
+#[command(after_help = "Examples:
+  rookeeper barrier set /maintenance
+  rookeeper barrier wait /maintenance")]
 pub enum Command {
     /// Set the barrier, so that `barrier wait` blocks.
     #[command(after_help = "Example:
@@ -100,6 +104,10 @@ impl RecipeCommand for Command {
             Command::Wait(wait) => wait.wait,
             _ => None,
         }
+    }
+
+    fn has_child(&self) -> bool {
+        matches!(self, Command::Meet(it) if !it.command.is_empty())
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {

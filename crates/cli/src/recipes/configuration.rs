@@ -14,7 +14,11 @@ use super::output::{report, row};
 use super::settings_file::{self, Format};
 use super::{ABSENT, Connection, Outcome, input, message_with_size_hint, to_message};
 
+/// Read and publish application settings in Spring Cloud's layout.
 #[derive(clap::Subcommand)]
+#[command(after_help = "Examples:
+  rookeeper config apply orders application.yml
+  rookeeper config get orders,production")]
 pub enum Command {
     /// Print an application's settings as Java properties, or the value of one.
     #[command(after_help = "Examples:
@@ -344,6 +348,10 @@ impl RecipeCommand for Command {
 
     fn can_start_offline(&self) -> bool {
         matches!(self, Command::Watch(Watch { keep: Some(_), .. }))
+    }
+
+    fn has_child(&self) -> bool {
+        matches!(self, Command::Watch(it) if !it.command.is_empty())
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {

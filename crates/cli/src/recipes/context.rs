@@ -3,9 +3,11 @@
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
 use std::future::{Future, pending};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use command::CommandError;
+use command::{CommandError, CommandResult};
+use formats::escape::escape_field;
 use futures_util::future::join;
 use ops::{CLOSE_TIMEOUT, is_connection_error};
 use platform::process::{JobSignal, JobSignals, ProcessTree};
@@ -18,6 +20,7 @@ use super::connect::connect;
 use super::output::{report, report_without_blocking};
 use super::{Connection, FAILED, Outcome, to_message};
 use crate::common::connection::{ConnectionOptions, explain_oversized_reply};
+use crate::common::runtime;
 
 /// The initial and the maximum backoff after a failure.
 const BACKOFF_RANGE: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
@@ -32,7 +35,7 @@ const PENDING_SIGNALS_MAX: usize = 64;
 const NOTICE_DELAY: Duration = Duration::from_millis(500);
 
 /// A subcommand that runs with a session.
-pub(super) trait RecipeCommand {
+pub(super) trait RecipeCommand: Sized {
     fn connection(&self) -> &Connection;
 
     /// Validates the arguments before connecting.
@@ -50,7 +53,27 @@ pub(super) trait RecipeCommand {
         None
     }
 
+    /// True if the arguments name a command to run.
+    fn has_child(&self) -> bool {
+        false
+    }
+
     async fn execute(&self, context: &CommandContext) -> Outcome;
+
+    fn run(self) -> CommandResult<ExitCode> {
+        self.check().map_err(|error| CommandError::usage(escape_field(&error)))?;
+
+        // A supervisor needs one thread, to see signals and exits in order. That is the main
+        // thread, because the parent-death signal fires when the spawning thread exits. The other
+        // subcommands must keep pinging while a pager holds up their output.
+        let runtime =
+            if self.has_child() { runtime::event_loop() } else { runtime::background_event_loop() };
+        let runtime = runtime.map_err(|error| error.with_exit_code(FAILED))?;
+
+        // Dropping the runtime waits for a child's last output to be written.
+        let outcome = runtime.block_on(run_subcommand(&self));
+        outcome.map(ExitCode::from).map_err(|error| CommandError::unavailable(escape_field(&error)))
+    }
 }
 
 /// The sessions and signal state of a running subcommand.
@@ -66,11 +89,7 @@ pub(super) struct CommandContext {
 
 /// Connects and runs a subcommand. Closes the session afterward, even after an error or a signal,
 /// which releases its ephemeral znodes.
-pub(super) async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
-    if let Err(error) = subcommand.check() {
-        report(&error);
-        return Ok(CommandError::USAGE);
-    }
+async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
     let mut signals = JobSignals::listen().map_err(to_message)?;
     let Connection { options: connection, acl } = subcommand.connection();
 

@@ -16,7 +16,11 @@ use super::{Connection, Outcome, TIMED_OUT, fence_variable, to_message};
 /// Delay before retrying a progress report that was rate-limited.
 const PROGRESS_RETRY_DELAY: Duration = Duration::from_millis(500);
 
+/// Assign jobs to workers, run them, and track their progress.
 #[derive(clap::Subcommand)]
+#[command(after_help = "Examples:
+  rookeeper job assign /jobs book-7 book-7.pdf
+  rookeeper job work /jobs --forever -- ./convert")]
 pub enum Command {
     /// Add a job. If a job of this name exists, nothing changes.
     #[command(after_help = "Example:
@@ -211,6 +215,10 @@ impl RecipeCommand for Command {
             }
             _ => Ok(()),
         }
+    }
+
+    fn has_child(&self) -> bool {
+        matches!(self, Command::Work(it) if !it.work.command.is_empty())
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {

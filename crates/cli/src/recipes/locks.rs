@@ -18,7 +18,16 @@ use super::{
     to_message,
 };
 
+/// Run a command while holding a distributed lock.
+///
+/// Exits with the command's exit code, with 124 if --wait times out, and with 125 if no server
+/// responds or the lock is lost. ROOKEEPER_FENCE gives the command a fencing token, which is
+/// greater than that of every earlier holder. All users of a path must use the same kind of
+/// lock: plain, --read and --write, or the same --permits.
 #[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper lock /locks/report -- ./write-report.sh
+  rookeeper lock /locks/db --read --wait 30 -- ./backup.sh")]
 pub struct Lock {
     #[command(flatten)]
     connection: Connection,
@@ -98,6 +107,10 @@ impl RecipeCommand for Lock {
             true => Ok(()),
             false => self.work.check(&format!("rookeeper lock {}", self.path)),
         }
+    }
+
+    fn has_child(&self) -> bool {
+        !self.work.command.is_empty()
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {
@@ -251,7 +264,14 @@ impl Lock {
     }
 }
 
+/// Run a command on one elected leader; another candidate takes over if it fails.
+///
+/// Exits with the command's exit code. If leadership is lost, the command is stopped and this
+/// process becomes a candidate again. Without a command, lists the candidates, leader first.
 #[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper elect /scheduler -- ./scheduler
+  rookeeper elect /scheduler")]
 pub struct Elect {
     #[command(flatten)]
     connection: Connection,
@@ -286,6 +306,10 @@ impl RecipeCommand for Elect {
             reject_options(&options, "without a command after --")?;
         }
         self.work.check_options()
+    }
+
+    fn has_child(&self) -> bool {
+        !self.work.command.is_empty()
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {

@@ -12,7 +12,11 @@ use super::context::{CommandContext, RecipeCommand};
 use super::output::row;
 use super::{Connection, Outcome, default_id, to_message};
 
+/// Join a group, and list or watch its members.
 #[derive(clap::Subcommand)]
+#[command(after_help = "Examples:
+  rookeeper member join /cluster 10.0.0.7 -- ./server
+  rookeeper member list /cluster")]
 pub enum Command {
     /// Join a group while a command runs, or else until a signal arrives.
     #[command(after_help = "Example:
@@ -135,6 +139,10 @@ impl RecipeCommand for Command {
         | Command::List(group)
         | Command::Watch(Watch { group, .. })) = self;
         &group.connection
+    }
+
+    fn has_child(&self) -> bool {
+        matches!(self, Command::Join(it) if !it.command.is_empty())
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {

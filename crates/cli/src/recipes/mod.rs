@@ -6,6 +6,7 @@ mod child;
 mod configuration;
 mod connect;
 mod context;
+pub mod fuzz;
 mod holders;
 mod input;
 mod jobs;
@@ -26,9 +27,8 @@ use command::CommandError;
 use rookeeper_client::Zxid;
 
 use crate::common::connection::ConnectionOptions;
-use crate::common::runtime;
 use crate::common::session::parse_path as path;
-use context::run_subcommand;
+use context::RecipeCommand;
 use output::report;
 
 pub use child::Guarded;
@@ -46,96 +46,16 @@ const TIMED_OUT: u8 = 124;
 /// The exit code of a subcommand, or its error message.
 type Outcome = Result<u8, String>;
 
-/// Coordination recipes for scripts.
-#[derive(clap::Subcommand)]
-pub enum Command {
-    /// Run a command while holding a distributed lock.
-    ///
-    /// Exits with the command's exit code, with 124 if --wait times out, and with 125 if no server
-    /// responds or the lock is lost. ROOKEEPER_FENCE gives the command a fencing token, which is
-    /// greater than that of every earlier holder. All users of a path must use the same kind of
-    /// lock: plain, --read and --write, or the same --permits.
-    #[command(after_help = "Examples:
-  rookeeper lock /locks/report -- ./write-report.sh
-  rookeeper lock /locks/db --read --wait 30 -- ./backup.sh")]
+crate::common::family! {
     Lock(locks::Lock),
-
-    /// Run a command on one elected leader; another candidate takes over if it fails.
-    ///
-    /// Exits with the command's exit code. If leadership is lost, the command is stopped and this
-    /// process becomes a candidate again. Without a command, lists the candidates, leader first.
-    #[command(after_help = "Examples:
-  rookeeper elect /scheduler -- ./scheduler
-  rookeeper elect /scheduler")]
     Elect(locks::Elect),
-
-    /// Register and discover services, compatibly with Spring Cloud and Curator.
-    #[command(
-        subcommand,
-        after_help = "Examples:
-  rookeeper service register orders 10.0.0.5:8080 -- ./orders
-  rookeeper service list orders"
-    )]
-    Service(services::Command),
-
-    /// Read and publish application settings in Spring Cloud's layout.
-    #[command(
-        subcommand,
-        after_help = "Examples:
-  rookeeper config apply orders application.yml
-  rookeeper config get orders,production"
-    )]
-    Config(configuration::Command),
-
-    /// Put items into a distributed queue, and take them out.
-    #[command(
-        subcommand,
-        after_help = "Examples:
-  rookeeper queue put /mails hello
-  rookeeper queue take /mails"
-    )]
-    Queue(queues::Command),
-
-    /// Assign jobs to workers, run them, and track their progress.
-    #[command(
-        subcommand,
-        after_help = "Examples:
-  rookeeper job assign /jobs book-7 book-7.pdf
-  rookeeper job work /jobs --forever -- ./convert"
-    )]
-    Job(jobs::Command),
-
-    /// Join a group, and list or watch its members.
-    #[command(
-        subcommand,
-        after_help = "Examples:
-  rookeeper member join /cluster 10.0.0.7 -- ./server
-  rookeeper member list /cluster"
-    )]
-    Member(members::Command),
-
-    /// Block processes until a barrier is removed, or until all have arrived.
-    #[command(
-        subcommand,
-        after_help = "Examples:
-  rookeeper barrier set /maintenance
-  rookeeper barrier wait /maintenance"
-    )]
-    Barrier(barriers::Command),
-
-    /// Bind names to addresses, and resolve them.
-    #[command(
-        subcommand,
-        after_help = "Examples:
-  rookeeper name bind shop/db 10.0.0.1:5432
-  rookeeper name resolve shop/db"
-    )]
-    Name(naming::Command),
-
-    /// Add to a shared counter, and print its value.
-    #[command(after_help = "Examples:
-  rookeeper count /orders 1
-  rookeeper count /orders")]
+    #[command(subcommand)] Service(services::Command),
+    #[command(subcommand)] Config(configuration::Command),
+    #[command(subcommand)] Queue(queues::Command),
+    #[command(subcommand)] Job(jobs::Command),
+    #[command(subcommand)] Member(members::Command),
+    #[command(subcommand)] Barrier(barriers::Command),
+    #[command(subcommand)] Name(naming::Command),
     Count(naming::Count),
 }
 
@@ -152,38 +72,6 @@ struct Connection {
     /// ACL of the znodes that the command creates: scheme:id:cdrwa,...
     #[arg(long, default_value = "world:anyone:cdrwa", value_parser = acl)]
     acl: String,
-}
-
-/// Runs a subcommand and returns its exit code. `has_child` is true if its arguments name a
-/// command to run.
-#[must_use]
-pub fn run(command: &Command, has_child: bool) -> u8 {
-    let work = async {
-        match command {
-            Command::Lock(lock) => run_subcommand(lock).await,
-            Command::Elect(elect) => run_subcommand(elect).await,
-            Command::Service(command) => run_subcommand(command).await,
-            Command::Config(command) => run_subcommand(command).await,
-            Command::Queue(command) => run_subcommand(command).await,
-            Command::Job(command) => run_subcommand(command).await,
-            Command::Member(command) => run_subcommand(command).await,
-            Command::Barrier(command) => run_subcommand(command).await,
-            Command::Name(command) => run_subcommand(command).await,
-            Command::Count(count) => run_subcommand(count).await,
-        }
-    };
-
-    // A supervisor needs one thread, to see signals and exits in order. That is the main thread,
-    // because the parent-death signal fires when the spawning thread exits. The other subcommands
-    // print lists and changes, and must keep pinging while a pager holds those up.
-    let runtime = if has_child { runtime::event_loop() } else { runtime::background_event_loop() };
-
-    // Dropping the runtime waits for a child's last output to be written.
-    let runtime = runtime.map_err(|error| error.text);
-    runtime.and_then(|runtime| runtime.block_on(work)).unwrap_or_else(|error| {
-        report(&error);
-        FAILED
-    })
 }
 
 /// Converts an error to its message, for `map_err`.

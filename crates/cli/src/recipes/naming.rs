@@ -21,7 +21,11 @@ pub struct Directory {
     name: String,
 }
 
+/// Bind names to addresses, and resolve them.
 #[derive(clap::Subcommand)]
+#[command(after_help = "Examples:
+  rookeeper name bind shop/db 10.0.0.1:5432
+  rookeeper name resolve shop/db")]
 pub enum Command {
     /// Bind a name to addresses, or to another name.
     #[command(after_help = "Examples:
@@ -168,7 +172,11 @@ impl Command {
     }
 }
 
+/// Add to a shared counter, and print its value.
 #[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper count /orders 1
+  rookeeper count /orders")]
 pub struct Count {
     #[command(flatten)]
     connection: Connection,

@@ -21,7 +21,11 @@ use super::{
     to_message,
 };
 
+/// Put items into a distributed queue, and take them out.
 #[derive(clap::Subcommand)]
+#[command(after_help = "Examples:
+  rookeeper queue put /mails hello
+  rookeeper queue take /mails")]
 pub enum Command {
     /// Put items into a queue: the arguments, or else each line of stdin.
     #[command(after_help = "Examples:
@@ -337,6 +341,10 @@ impl RecipeCommand for Command {
             Command::Put(_) => None,
             Command::Take(take) => take.wait,
         }
+    }
+
+    fn has_child(&self) -> bool {
+        matches!(self, Command::Take(it) if !it.work.command.is_empty())
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {

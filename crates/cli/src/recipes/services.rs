@@ -11,7 +11,11 @@ use super::context::{CommandContext, RecipeCommand};
 use super::output::{json_line, report, row};
 use super::{ABSENT, Connection, Outcome, to_message};
 
+/// Register and discover services, compatibly with Spring Cloud and Curator.
 #[derive(clap::Subcommand)]
+#[command(after_help = "Examples:
+  rookeeper service register orders 10.0.0.5:8080 -- ./orders
+  rookeeper service list orders")]
 pub enum Command {
     /// Register an instance while a command runs, or else until a signal arrives.
     #[command(after_help = "Example:
@@ -264,6 +268,10 @@ impl RecipeCommand for Command {
             Command::Register(register) => register.instance().map(drop),
             _ => Ok(()),
         }
+    }
+
+    fn has_child(&self) -> bool {
+        matches!(self, Command::Register(it) if !it.command.is_empty())
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {

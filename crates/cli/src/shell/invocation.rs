@@ -6,9 +6,8 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use crate::common::connection::ConnectionOptions;
+use crate::common::session::SESSION_TIMEOUT;
 use crate::shell::commands;
-
-const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The options of `zkCli.sh` that have one dash, and their names here.
 const APACHE_OPTIONS: [(&str, &str); 4] = [
@@ -50,10 +49,6 @@ pub struct Invocation {
     #[arg(long, hide = true, value_name = "MILLISECONDS", overrides_with = "timeout")]
     timeout_ms: Option<u64>,
 
-    /// True if the command runs as a subcommand of its own, such as `rookeeper cp`.
-    #[arg(skip)]
-    pub(crate) is_subcommand: bool,
-
     /// A command and its arguments. Without one, commands are read from standard input.
     #[arg(trailing_var_arg = true)]
     pub(crate) command: Vec<String>,
@@ -63,23 +58,6 @@ pub struct Invocation {
 }
 
 impl Invocation {
-    pub(crate) fn for_subcommand(
-        command: Vec<String>,
-        connection: ConnectionOptions,
-        prints_json: bool,
-    ) -> Invocation {
-        Invocation {
-            prints_json,
-            stops_on_error: true,
-            may_be_read_only: false,
-            waits_for_connection: false,
-            timeout_ms: None,
-            is_subcommand: true,
-            command,
-            connection,
-        }
-    }
-
     pub(crate) fn session_timeout(&self) -> Duration {
         let timeout = self.connection.timeout.unwrap_or(SESSION_TIMEOUT);
         self.timeout_ms.map_or(timeout, Duration::from_millis)

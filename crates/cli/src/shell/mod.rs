@@ -4,16 +4,17 @@
 //! By default, output and exit codes match Apache's shell, which treats some failures as successes.
 //! In strict mode (`--json` or `--stop-on-error`), every failure sets the exit code.
 
-pub(crate) mod commands;
+mod commands;
 mod editor;
 mod events;
-pub(crate) mod invocation;
+mod invocation;
 mod quota;
 mod script;
 mod words;
 
 use std::future::Future;
 use std::io::{self, IsTerminal, Read};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use command::{
@@ -25,20 +26,29 @@ use tokio::runtime::Runtime;
 
 use self::editor::Editor;
 use self::events::EventPrinter;
-use self::invocation::Invocation;
 use self::script::{Echo, Script};
-use crate::common::connection::{diagnose_connection, explain_oversized_reply};
+use crate::common::connection::explain_oversized_reply;
+use crate::common::input::open_input;
 use crate::common::output::{CommandOutput, show_progress};
 use crate::common::runtime;
+use crate::common::session::{CONNECT_TIMEOUT, start_client};
+use crate::subtrees::context::{Context, SubtreeCommand};
 
-/// How long a command waits for a connection, unless `--wait-for-connection` is given.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub use self::commands::{Command, all as all_commands};
+pub use self::invocation::{Invocation, translate_shell_arguments};
 
 /// How long the first prompt waits for a server.
 const FIRST_PROMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The exit code after Ctrl-C.
 const INTERRUPTED: u8 = 130;
+
+impl Invocation {
+    /// Runs the shell, which prints its errors as Apache's does. Returns its exit code.
+    pub fn run(self) -> CommandResult<ExitCode> {
+        Ok(Shell::run(self).into())
+    }
+}
 
 /// A watch that the user has set.
 pub(crate) struct ActiveWatch {
@@ -54,7 +64,6 @@ pub(crate) struct Shell {
     runtime: Runtime,
     invocation: Invocation,
     client: Option<Client>,
-    pub(crate) version: String,
     pub(crate) event_printer: EventPrinter,
     pub(crate) watches: Vec<ActiveWatch>,
     /// The schemes and credentials added with `addauth`.
@@ -69,13 +78,12 @@ pub(crate) struct Shell {
 
 impl Shell {
     /// Creates a shell without a session.
-    pub(crate) fn new(invocation: Invocation, version: &str) -> CommandResult<Shell> {
+    fn new(invocation: Invocation) -> CommandResult<Shell> {
         let runtime = runtime::background_event_loop()?;
         show_progress();
         Ok(Shell {
             runtime,
             client: None,
-            version: version.to_owned(),
             event_printer: EventPrinter::default(),
             watches: Vec::new(),
             credentials: Vec::new(),
@@ -87,20 +95,10 @@ impl Shell {
         })
     }
 
-    /// Sets a session that the caller opens and closes.
-    pub(crate) fn use_session(&mut self, client: Client) {
-        self.client = Some(client);
-    }
-
-    /// Ends the shell without waiting for a name lookup that timed out.
-    pub(crate) fn shut_down(self) {
-        self.runtime.shutdown_background();
-    }
-
-    pub(crate) fn run(invocation: Invocation, version: &str) -> u8 {
+    fn run(invocation: Invocation) -> u8 {
         let is_strict = invocation.is_strict();
         on_closed_output(if is_strict { ClosedOutput::Fail } else { ClosedOutput::Continue });
-        let mut shell = match Shell::new(invocation, version) {
+        let mut shell = match Shell::new(invocation) {
             Ok(shell) => shell,
             Err(error) => {
                 eprint_line(&error.text);
@@ -162,23 +160,11 @@ impl Shell {
         Ok(())
     }
 
-    /// Starts a client, and reports at once why it has no session. The client keeps trying, since a
-    /// server may be starting.
     fn start_client(&self, connect: ClientBuilder) -> CommandResult<Client> {
         let _entered = self.runtime.enter();
-        let servers = connect.servers().map_err(CommandError::new)?;
-        let client = connect.start().map_err(CommandError::new)?;
-
-        let watched = client.clone();
         let settings = self.invocation.connection.settings.clone();
         let pending_input = self.event_printer.pending_input.clone();
-        self.runtime.spawn(async move {
-            if let Some(problem) = diagnose_connection(&watched, &servers, &settings).await {
-                eprint_colored(Color::Yellow, &format!("{}; retrying", problem.reason()));
-                pending_input.redraw();
-            }
-        });
-        Ok(client)
+        start_client(connect, settings, move || pending_input.redraw())
     }
 
     /// Closes the session, if there is one.
@@ -210,7 +196,7 @@ impl Shell {
     }
 
     /// Opens an additional session on `servers`, with the same credentials.
-    pub(crate) fn connect_secondary(&self, servers: &str) -> CommandResult<Client> {
+    fn connect_secondary(&self, servers: &str) -> CommandResult<Client> {
         let connect = self.invocation.connection.settings.connect_to(servers);
         let connect = connect.session_timeout(self.invocation.session_timeout());
         let client = self.start_client(connect.connect_timeout(CONNECT_TIMEOUT))?;
@@ -225,11 +211,15 @@ impl Shell {
         answer.print(self.invocation.prints_json);
     }
 
-    /// Prints the result of a copy for a subcommand with `--json`. Scripts for the shell expect none.
-    pub(crate) fn print_summary(&self, summary: serde_json::Value) {
-        if self.invocation.is_subcommand {
-            self.print_output(CommandOutput::json_only(summary));
-        }
+    pub(crate) fn run_subtree_command(&self, command: &impl SubtreeCommand) -> CommandResult {
+        let context = Context {
+            client: &self.client()?,
+            prints_json: self.prints_json(),
+            prints_summary: false,
+            is_strict: self.is_strict(),
+            connect: &|servers| self.connect_secondary(servers),
+        };
+        self.wait(command.execute(&context))?
     }
 
     /// Prints a notice on stdout, or on stderr in JSON mode.
@@ -264,24 +254,21 @@ impl Shell {
         Ok(())
     }
 
-    /// Opens a file that a command names. `-` is standard input.
-    pub(crate) fn open_file(&self, name: &str) -> CommandResult<Box<dyn Read>> {
-        match name {
-            "-" if self.invocation.command.is_empty() => Err(CommandError::new(
-                "cannot read -, because the commands come from standard input",
-            )),
-            "-" => Ok(Box::new(io::stdin())),
-            _ => match std::fs::File::open(name) {
-                Ok(file) => Ok(Box::new(file)),
-                Err(error) => Err(CommandError::new(format!("{name}: {error}"))),
-            },
+    /// Fails if a command names standard input as its file, while the shell reads from there.
+    pub(crate) fn check_input(&self, name: &str) -> CommandResult {
+        if name == "-" && self.invocation.command.is_empty() {
+            let text = "cannot read -, because the commands come from standard input";
+            return Err(CommandError::new(text));
         }
+        Ok(())
     }
 
     /// Reads the whole of a file that a command names.
     pub(crate) fn read_file(&self, name: &str) -> CommandResult<Vec<u8>> {
+        self.check_input(name)?;
+
         let mut bytes = Vec::new();
-        let read = self.open_file(name)?.read_to_end(&mut bytes);
+        let read = open_input(name)?.read_to_end(&mut bytes);
         read.map_err(|error| CommandError::new(format!("{name}: {error}")))?;
         Ok(bytes)
     }

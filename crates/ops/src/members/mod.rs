@@ -16,5 +16,5 @@ pub use divergence::{Divergences, Probe};
 pub use health::{Row, assess};
 pub use history_start::HistoryStart;
 pub use inspector::{Inspector, WordError};
-pub use replies::{Mntr, Mode, Srvr};
+pub use replies::{Mntr, Mode, Srvr, parse_release};
 pub use tls_port::find_tls_ports;

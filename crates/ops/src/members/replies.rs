@@ -140,3 +140,9 @@ pub(super) fn field<'a>(srvr: &'a str, name: &str) -> Option<&'a str> {
 pub(super) fn hex(text: &str) -> Option<u64> {
     u64::from_str_radix(text.trim_start_matches("0x"), 16).ok()
 }
+
+/// The three numbers at the start of a version.
+pub fn parse_release(version: &str) -> Option<[u32; 3]> {
+    let numbers = version.split(['.', '-', ',']).map_while(|it| it.parse().ok());
+    numbers.collect::<Vec<u32>>().first_chunk().copied()
+}

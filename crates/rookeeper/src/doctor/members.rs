@@ -2,12 +2,13 @@
 
 use std::net::Ipv4Addr;
 
-use cli::EnsembleCheck;
 use command::outln;
 use config::ServerConfig;
 use formats::escape::escape_field;
 use rookeeper_client::Server;
 use server::{DataDirectory, DoctorReport, Origin};
+
+use super::ensemble_check::EnsembleCheck;
 
 /// Prints the section for a member.
 pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> EnsembleCheck {

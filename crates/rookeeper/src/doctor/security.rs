@@ -54,7 +54,7 @@ impl SecurityReport {
 
     fn check_tls(&mut self, title: &str, settings: &Settings, hosts: &[&str]) {
         let Ok(context) = Context::load(settings.clone()) else { return };
-        let now = cli::certs::now_secs().cast_signed();
+        let now = cli::ensemble::certs::now_secs().cast_signed();
         let chains = context.key_chains();
         let trusted = context.trusted_certificates();
         self.lines.push(format!("{title}; trusted certificates: {}", trusted.len()));

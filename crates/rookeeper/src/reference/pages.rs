@@ -171,7 +171,7 @@ fn the_cli_page_is_current() {
         families.dedup();
         shared += &format!("{row} `{}` |\n", families.join("`, `"));
     }
-    let index = crate::help::GROUPS.map(|(task, names)| {
+    let index = crate::help::groups().map(|(task, names)| {
         let listed =
             names.iter().map(|it| binary.find_subcommand(it).unwrap()).filter(|it| is_listed(it));
         let rows: String = listed.map(index_row).collect();
@@ -275,7 +275,7 @@ fn tool_row(option: &OptionSpec) -> String {
 }
 
 fn shell_table() -> String {
-    let rows = cli::shell_commands().map(|command| {
+    let rows = cli::shell::all_commands().map(|command| {
         let usage = command.usage().lines().take(1).collect::<String>();
         let options = command.options.all.iter();
         let options = options.map(|it| format!("`-{}` {}", it.name, escape(it.description)));

@@ -3,7 +3,7 @@
 use clap::Parser;
 use cli::common::admin_port::admin_port;
 use cli::common::connection::ConnectionOptions;
-use cli::history::sync_server;
+use cli::data::sync_server;
 use console::Ensemble;
 use inspect::admin_port::AdminUrl;
 use inspect::history::Directory;

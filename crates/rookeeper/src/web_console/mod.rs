@@ -5,6 +5,7 @@ mod ensembles;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use command::{CommandError, CommandResult, eprint_line, outln};
@@ -59,7 +60,7 @@ fn parse_host(name: &str) -> Result<String, &'static str> {
         .ok_or("expected a host name, without a scheme or port")
 }
 
-pub(crate) fn run(arguments: Arguments) -> CommandResult {
+pub(crate) fn run(arguments: Arguments) -> CommandResult<ExitCode> {
     let ensembles = ensembles::load(arguments.shared, &arguments.ensemble);
     let options = Options {
         ensembles: ensembles.map_err(CommandError::usage)?,
@@ -85,7 +86,8 @@ pub(crate) fn run(arguments: Arguments) -> CommandResult {
         eprint_line("warning: passwords and data cross the network unencrypted; use --https");
     }
     outln!("console is at {}", console.url());
-    console.serve().map_err(CommandError::new)
+    console.serve().map_err(CommandError::new)?;
+    Ok(ExitCode::SUCCESS)
 }
 
 fn read_token() -> Result<Option<String>, String> {
@@ -127,7 +129,7 @@ fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
 /// it is standalone.
 pub(crate) fn history_files(dirs: DirectoryOptions, member: Option<String>) -> Directory {
     let sync = member.map(|it| {
-        cli::history::sync_server(None, cli::common::connection::ConnectionOptions::for_server(it))
+        cli::data::sync_server(None, cli::common::connection::ConnectionOptions::for_server(it))
     });
     Directory { dirs, is_member: Some(sync.is_some()), is_log_dir_named: true, sync }
 }

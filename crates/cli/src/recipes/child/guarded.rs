@@ -2,9 +2,9 @@
 
 use std::ffi::OsString;
 use std::io;
-use std::process::Command;
+use std::process::{Command, ExitCode};
 
-use command::eprint_line;
+use command::{CommandError, CommandResult, eprint_line};
 use platform::process::run_guarded;
 
 use super::{NOT_FOUND, NOT_STARTED};
@@ -21,19 +21,19 @@ pub struct Guarded {
 
 impl Guarded {
     /// Runs the command, on Unix in place of this process. Returns the exit code.
-    #[must_use]
-    pub fn run(&self) -> u8 {
-        let Some((program, arguments)) = self.command.split_first() else { return NOT_FOUND };
+    pub fn run(&self) -> CommandResult<ExitCode> {
+        let (program, arguments) = self.command.split_first().expect("clap requires a command");
         let warn = |error| {
             eprint_line(&format!(
                 "rookeeper: cannot set the parent-death signal; the command may outlive rookeeper: {error}"
             ));
         };
-        run_guarded(self.parent, Command::new(program).args(arguments), warn).unwrap_or_else(
-            |error| {
-                eprint_line(&format!("rookeeper: {}: {error}", program.to_string_lossy()));
-                if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED }
-            },
-        )
+
+        let result = run_guarded(self.parent, Command::new(program).args(arguments), warn);
+        result.map(ExitCode::from).map_err(|error| {
+            let code =
+                if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED };
+            CommandError::new(format!("{}: {error}", program.display())).with_exit_code(code)
+        })
     }
 }

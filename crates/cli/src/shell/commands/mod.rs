@@ -7,7 +7,7 @@ mod old_syntax;
 mod quotas;
 mod reading;
 mod session;
-pub(crate) mod subtree;
+mod subtree;
 mod watching;
 mod writing;
 
@@ -31,7 +31,7 @@ pub struct Command {
     /// The accepted options.
     pub options: Options,
     /// The minimum number of arguments.
-    pub(crate) words_min: usize,
+    words_min: usize,
     /// The maximum number of arguments. Further ones are ignored with a warning.
     words_max: usize,
     /// True if the command needs no session.
@@ -96,10 +96,6 @@ impl Command {
     #[must_use]
     pub fn summary(&self) -> &'static str {
         help::topic(self).0
-    }
-
-    pub(crate) fn example(&self) -> &'static str {
-        help::topic(self).1
     }
 
     /// Returns the name, followed by the options and arguments.

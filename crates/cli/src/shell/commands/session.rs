@@ -126,8 +126,9 @@ fn sync(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
 }
 
 fn version(shell: &mut Shell, _: &ParsedArgs) -> CommandResult {
-    let shown = format!("ZooKeeper CLI version: {}", shell.version);
-    shell.print_output(CommandOutput::new(shown, json!({ "version": shell.version })));
+    let version = crate::common::version();
+    let shown = format!("ZooKeeper CLI version: {version}");
+    shell.print_output(CommandOutput::new(shown, json!({ "version": version })));
     Ok(())
 }
 

@@ -9,11 +9,12 @@ use inspect::usage::Usage;
 use ops::check_path;
 use ops::space::{Measured, measure};
 use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Command, parse_number};
 use crate::common::output::CommandOutput;
 use crate::shell::Shell;
+use crate::subtrees::tree::{Tree, name};
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("deleteall", "path [-b batch size]", 1, delete_all)
@@ -82,39 +83,8 @@ pub(super) fn list(shell: &Shell, path: &str, is_wanted: impl Fn(&str) -> bool) 
 }
 
 fn tree(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
-    let depth = args.value("L").map_or(Ok(usize::MAX), parse_number)?;
-    let client = shell.client()?;
-    let root = check_path(args.word(1))?;
-    let subtree = shell.wait(Subtree::load_to_depth(&client, root, depth))??;
-    let mut drawn = vec![(root.to_owned(), json!(root))];
-    draw(&subtree, root, "", depth, &mut drawn)?;
-    let count = drawn.len() - 1;
-    let mut output = CommandOutput::rows(drawn);
-    output.lines.push(format!("\n{count} znodes"));
-    shell.print_output(output);
-    Ok(())
-}
-
-fn draw(
-    subtree: &Subtree,
-    path: &str,
-    margin: &str,
-    depth: usize,
-    drawn: &mut Vec<(String, Value)>,
-) -> CommandResult {
-    let children = if depth == 0 { &[] } else { subtree.children(path)? };
-    for (index, child) in children.iter().enumerate() {
-        let is_last = index + 1 == children.len();
-        let (branch, line) =
-            if is_last { ("└── ", "    ") } else { ("├── ", "│   ") };
-        drawn.push((format!("{margin}{branch}{}", name(child)), json!(child)));
-        draw(subtree, child, &format!("{margin}{line}"), depth - 1, drawn)?;
-    }
-    Ok(())
-}
-
-fn name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or_default()
+    let depth = args.value("L").map(parse_number).transpose()?;
+    shell.run_subtree_command(&Tree { path: args.word(1).into(), depth })
 }
 
 /// The names above a znode, from the top down.

@@ -1,0 +1,97 @@
+//! `rookeeper restore`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use backup::Restore;
+use command::{CommandError, CommandResult, eprint_line};
+use inspect::Result;
+use inspect::archive::{open_raw, parse_time, parse_zxid};
+use rookeeper_client::Zxid;
+use storage::{RestorePoint, SnapshotOptions};
+
+use super::backup::members;
+use crate::common::output::StderrObserver;
+use crate::common::owner::become_owner;
+use crate::common::server_config::Location;
+
+/// Build a data directory from an archive of `rookeeper backup`.
+///
+/// Run it with the same archive and options on every member. The restored data has no sessions
+/// and no ephemeral znodes. If the command fails, nothing has changed.
+#[derive(clap::Args)]
+#[command(after_help = "Examples:
+  rookeeper restore --config conf/zoo.cfg backup.tar
+  rookeeper restore --data-dir /var/lib/zookeeper --time 2026-03-01T14:30:00Z backup.tar
+  rookeeper restore --check backup.tar.gz")]
+#[command(group = clap::ArgGroup::new("target").required(true).args(["config", "data_dir", "check"]))]
+pub struct Arguments {
+    /// The archive to read, plain or compressed with gzip, or - for standard input.
+    archive: PathBuf,
+
+    #[command(flatten)]
+    location: Location,
+
+    /// Only verify the archive and load its data.
+    #[arg(long, conflicts_with = "data_log_dir")]
+    check: bool,
+
+    /// Stop after this transaction.
+    #[arg(long, value_parser = parse_zxid, conflicts_with = "time")]
+    zxid: Option<Zxid>,
+
+    /// Stop before the first transaction after this time, such as 2026-03-01T14:30:00Z.
+    #[arg(long, value_parser = parse_time)]
+    time: Option<i64>,
+
+    /// The new epoch, above any that an old member has seen [default: the archive's + 10000].
+    #[arg(long)]
+    epoch: Option<u32>,
+}
+
+impl Arguments {
+    pub(super) fn run(self) -> CommandResult<ExitCode> {
+        let failed = |it| CommandError::new(format!("restore failed, and changed nothing: {it}"));
+        restore(&self).map_err(failed)?;
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Restores or checks the archive.
+fn restore(arguments: &Arguments) -> Result<()> {
+    let (config, dirs) = arguments.location.resolve()?;
+    if let Some(config) = &config {
+        // A relative dataDir that does not exist is created in the current directory.
+        eprint_line(&format!("target: {}", config.dirs.data_dir.display()));
+    }
+
+    // The archive is opened first, because only root may be able to read it.
+    let is_stdin = arguments.archive.as_os_str() == "-";
+    let input = open_raw((!is_stdin).then_some(&arguments.archive))?;
+    let advice = match &dirs {
+        Some(dirs) => become_owner(&dirs.data_dir, &dirs.data_log_dir)?,
+        None => None,
+    };
+
+    let point = arguments.zxid.map(RestorePoint::Zxid).or(arguments.time.map(RestorePoint::Time));
+    let restore = Restore {
+        dirs,
+        members: config.as_ref().map(members),
+        point: point.unwrap_or(RestorePoint::End),
+        epoch: arguments.epoch,
+        snapshot: config.map_or_else(SnapshotOptions::default, |config| SnapshotOptions {
+            compression: config.snapshots.compression,
+            digest: config.features.digest,
+            last_zxid: config.snapshots.serialize_last_processed_zxid,
+        }),
+    };
+    let summary = backup::restore(&restore, input, &StderrObserver)?;
+
+    if let Some(advice) = advice {
+        eprint_line(&advice);
+    }
+    let done =
+        if arguments.check { "the archive is intact, and would restore" } else { "restored" };
+    eprint_line(&format!("{done} {summary}"));
+    Ok(())
+}

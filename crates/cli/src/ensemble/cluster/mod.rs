@@ -1,0 +1,201 @@
+//! `rookeeper cluster`: lists and changes the members of a running ensemble, and moves its
+//! leadership.
+//!
+//! # Invariants
+//! - Each change of the members is conditional on the configuration version that was checked.
+//! - The voters change only if members that are known to be up form a quorum of the new voters.
+//! - A command whose result is already in place succeeds and changes nothing.
+
+mod admin;
+mod change;
+mod list;
+mod local_access;
+mod rules;
+mod survey;
+mod transfer;
+mod wait;
+
+use std::net::IpAddr;
+use std::process::ExitCode;
+
+use command::CommandResult;
+use rookeeper_client::Member;
+
+use crate::common::runtime::run_client;
+use crate::common::session::Options;
+use admin::Admin;
+use change::Change;
+
+pub use local_access::allow_local_reconfig;
+
+/// List, add, remove and promote the members of a running ensemble.
+///
+/// Changes need reconfigEnabled=true on the servers, and the right to write /zookeeper/config.
+/// The steps are printed to stderr. The exit code is 1 if a change is refused or a wait times
+/// out, and 125 if no server responds or the outcome is unknown.
+#[derive(clap::Subcommand)]
+#[command(
+    after_help = "Examples:\n  rookeeper cluster list\n  rookeeper cluster add --auth digest:super:PASSWORD 'server.4=zoo4:2888:3888;2181'"
+)]
+pub enum Cluster {
+    /// Print the configuration's version, and each member's role, addresses and state.
+    #[command(after_help = "Example:\n  rookeeper cluster list --server zoo1")]
+    List(List),
+
+    /// Add a member, once it has caught up with the leader.
+    ///
+    /// Start the new server first, with the lines of the current members and its own line. It then
+    /// follows the leader without a vote. It becomes a voter, unless its line says observer.
+    #[command(
+        after_help = "Examples:\n  rookeeper cluster add 'server.4=zoo4:2888:3888;2181'\n  rookeeper cluster add 'server.5=zoo5:2888:3888:observer;2181'"
+    )]
+    Add(Add),
+
+    /// Remove a member, unless the remaining voters that are up would be no quorum.
+    ///
+    /// The member may be the leader, or be down. A removed server keeps serving clients without a
+    /// vote until it is stopped.
+    #[command(after_help = "Example:\n  rookeeper cluster remove --dry-run 2")]
+    Remove(ById),
+
+    /// Turn an observer into a voter.
+    ///
+    /// If the new quorum needs the observer's own vote, the observer is removed first, and added
+    /// again once it follows the leader.
+    #[command(after_help = "Example:\n  rookeeper cluster promote 5")]
+    Promote(ById),
+
+    /// Make another voter the leader, for example before maintenance of the leader's machine.
+    ///
+    /// Clients stay connected. It needs fast failover on every voter, and the permission to write
+    /// /zookeeper/config, but not reconfigEnabled.
+    #[command(
+        after_help = "Examples:\n  rookeeper cluster transfer-leader\n  rookeeper cluster transfer-leader 2"
+    )]
+    TransferLeader(TransferLeader),
+}
+
+#[derive(clap::Args)]
+pub struct List {
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(clap::Args)]
+pub struct Add {
+    /// The server line: server.ID=HOST:QUORUM_PORT:ELECTION_PORT, then optionally :observer, and
+    /// ;CLIENT_PORT.
+    #[arg(value_name = "LINE", value_parser = parse_line)]
+    member: Member,
+
+    /// Add it as an observer before it has caught up, and give it the vote afterwards. Needed with
+    /// rookeeper.strictMembership or Kerberos between servers, which admit only members.
+    #[arg(long)]
+    via_observer: bool,
+
+    #[command(flatten)]
+    change: ChangeOptions,
+}
+
+#[derive(clap::Args)]
+pub struct ById {
+    /// The member's server id.
+    id: i64,
+
+    #[command(flatten)]
+    change: ChangeOptions,
+}
+
+#[derive(clap::Args)]
+pub struct TransferLeader {
+    /// The server id of the next leader. By default, a follower that is in sync.
+    id: Option<i64>,
+
+    /// Seconds to wait at each step, such as for the next leader to serve.
+    #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    wait: u32,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+#[derive(clap::Args)]
+struct ChangeOptions {
+    /// Run the checks and print the steps, but change nothing.
+    #[arg(long)]
+    dry_run: bool,
+
+    /// Refuse unless the configuration has this version, as cluster list prints it.
+    #[arg(long, value_name = "HEX", value_parser = parse_version)]
+    version: Option<i64>,
+
+    /// Seconds to wait at each step, such as for a new member to catch up.
+    #[arg(long, default_value_t = 120, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    wait: u32,
+
+    #[command(flatten)]
+    options: Options,
+}
+
+impl Cluster {
+    pub(super) fn run(self) -> CommandResult<ExitCode> {
+        run_client(self.execute()).map(ExitCode::from)
+    }
+
+    async fn execute(self) -> CommandResult<u8> {
+        let options = match &self {
+            Cluster::List(List { options })
+            | Cluster::TransferLeader(TransferLeader { options, .. }) => options,
+            Cluster::Add(Add { change, .. })
+            | Cluster::Remove(ById { change, .. })
+            | Cluster::Promote(ById { change, .. }) => &change.options,
+        };
+        let mut admin = Admin::connect(&options.connection).await?;
+        let result = self.run_with(&mut admin).await;
+        admin.close().await;
+        result.map(|()| 0)
+    }
+
+    async fn run_with(&self, admin: &mut Admin) -> CommandResult {
+        match self {
+            Cluster::List(List { options }) => list::run(admin, options.json).await,
+            Cluster::Add(it) => {
+                Change::begin(admin, &it.change).await?.add(&it.member, it.via_observer).await
+            }
+            Cluster::Remove(it) => Change::begin(admin, &it.change).await?.remove(it.id).await,
+            Cluster::Promote(it) => Change::begin(admin, &it.change).await?.promote(it.id).await,
+            Cluster::TransferLeader(it) => transfer::run(admin, it).await,
+        }
+    }
+}
+
+fn parse_line(text: &str) -> Result<Member, String> {
+    let member = text.parse::<Member>().map_err(|error| error.to_string())?;
+    for peer in &member.peer_addresses {
+        if peer.host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) {
+            return Err(format!("the other members cannot reach {}; name the host", peer.host));
+        }
+        if peer.quorum_port == peer.election_port {
+            return Err("the quorum port and the election port must differ".to_owned());
+        }
+    }
+    Ok(member)
+}
+
+fn parse_version(text: &str) -> Result<i64, &'static str> {
+    let version = i64::from_str_radix(text.strip_prefix("0x").unwrap_or(text), 16);
+    version.ok().filter(|version| *version >= 0).ok_or("expected a hexadecimal number")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_that_cannot_work_are_rejected() {
+        assert!(parse_line("server.4=d:1:2;0.0.0.0:3").is_ok());
+        for line in ["server.4=0.0.0.0:1:2;3", "server.4=[::]:1:2", "server.4=d:1:1", "d:1:2"] {
+            assert!(parse_line(line).is_err(), "{line}");
+        }
+    }
+}

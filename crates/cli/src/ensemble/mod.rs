@@ -1,0 +1,20 @@
+//! The subcommands that operate an ensemble.
+
+pub mod certs;
+mod cluster;
+mod four_letter;
+pub mod limits;
+mod sessions;
+mod status;
+
+pub use cluster::allow_local_reconfig;
+
+crate::common::family! {
+    Status(status::Status),
+    Sessions(sessions::Sessions),
+    Top(sessions::Top),
+    Limits(limits::Arguments),
+    #[command(subcommand)] Cluster(cluster::Cluster),
+    #[command(name = "4lw")] FourLetterWord(four_letter::FourLetterWord),
+    Certs(certs::Arguments),
+}

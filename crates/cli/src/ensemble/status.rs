@@ -1,0 +1,198 @@
+//! `rookeeper status`: prints the members of an ensemble and their health.
+
+use std::io;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use command::{Color, CommandResult, write_output};
+use formats::escape::escape_field;
+use ops::members::{Probe, Row, assess};
+use serde_json::json;
+
+use crate::common::output::{CommandOutput, align_columns};
+use crate::common::runtime::run_client;
+use crate::common::session::Options;
+
+/// How long one server may take for one request, unless `--timeout` is given.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+const HEADER: [&str; 8] =
+    ["ID", "ADDRESS", "ROLE", "ZXID", "LAG", "LATENCY AVG/MAX", "CONNECTIONS", "ZNODES"];
+
+/// Words of a problem whose remedy differs in the Helm chart, and the remedy there. A pod has no
+/// stopped server to repair, and its configuration is written at each start.
+const CHART_REMEDIES: [(&[&str], &str); 6] = [
+    (
+        &["recover resync"],
+        "instead of a resync, delete that pod's volume claims and then the pod, while the others \
+         are a quorum; this erases its data, so back it up first",
+    ),
+    (
+        &[
+            "recover keep-history",
+            "recover accept-restored",
+            "recover lost-quorum",
+            "stop all members",
+        ],
+        "to continue from one member's data, restore from its volume; see \"Restore\" in \
+         docs/operations/kubernetes.md",
+    ),
+    (&["server.N"], "replicaCount sets the members; see `/chart/admin.sh cluster list`"),
+    (&["limits file"], "correct the value clientLimits, and run `helm upgrade`"),
+    (&["low on memory"], "the value resources sets the memory"),
+    (&["4lw.commands.whitelist"], "that key is in the value config"),
+];
+
+/// Print the members of the ensemble and their health.
+///
+/// One address is enough, because the other members are read from the ensemble's configuration.
+/// The exit code is 0 if every member serves, 1 if there is a quorum but a member does not
+/// serve or has another tree, 3 if no member serves, and 125 if no server responds.
+#[derive(clap::Args)]
+#[command(mut_arg("timeout", |arg| arg.help("Seconds to wait for each server [default: 3]")))]
+#[command(after_help = "Example:\n  rookeeper status --server zoo1:2181")]
+pub struct Status {
+    #[command(flatten)]
+    options: Options,
+}
+
+impl Status {
+    pub(super) fn run(self) -> CommandResult<ExitCode> {
+        run_client(self.execute()).map(ExitCode::from)
+    }
+
+    async fn execute(self) -> CommandResult<u8> {
+        let connection = &self.options.connection;
+        let mut inspector = connection.inspector(TIMEOUT);
+
+        // The health needs no operator, so the client port can stand in for the local socket.
+        if let Some(local) = &inspector.settings.local
+            && local.connect().await.is_err()
+        {
+            inspector.settings.local = None;
+        }
+
+        // A member that does not serve names no others, but its configuration does.
+        let servers = connection.servers()?;
+        let mut members = inspector.discover(servers.clone()).await;
+        let membership = connection.member.as_ref().and_then(|it| it.membership.as_ref());
+        if let Some((id, list)) = membership.filter(|_| !members.is_complete) {
+            members = inspector.locate_listed(list, *id, &servers[0]).await;
+        }
+
+        let mut rows = inspector.survey(&members).await;
+        inspector.find_divergences(&rows, Probe::UnlessEqual).await.mark(&mut rows);
+        inspector.find_history_starts(&mut rows).await;
+        let (health, exit_code) = assess(&rows, members.is_complete);
+        if self.options.json {
+            CommandOutput::json_only(json!({ "health": health, "members": rows })).print(true);
+        } else {
+            write_output(report(&rows, health, members.is_complete).as_bytes());
+        }
+        Ok(exit_code)
+    }
+}
+
+fn cells(row: &Row) -> [String; 8] {
+    fn cell(value: Option<impl ToString>) -> String {
+        value.map_or_else(|| "-".to_owned(), |it| escape_field(&it.to_string()).into_owned())
+    }
+
+    let latency = row.srvr.latency_avg_ms.zip(row.srvr.latency_max_ms);
+    [
+        cell(row.id),
+        cell(row.address.as_ref()),
+        cell(Some(row.srvr.mode.name())),
+        cell(row.srvr.zxid.map(|zxid| format!("{zxid:#x}"))),
+        cell(row.lag),
+        cell(latency.map(|(avg, max)| format!("{avg:.1}/{max} ms"))),
+        cell(row.srvr.connections),
+        cell(row.srvr.znodes),
+    ]
+}
+
+fn describe_history(row: &Row) -> Option<String> {
+    let start = row.history.as_ref()?;
+    let [_, address, ..] = cells(row);
+    // The time is rounded up, so that the history covers it.
+    let show = |ms: i64| format!("{}, ", command::dates::plain(ms.saturating_add(999)));
+    let time = start.time_ms.map(show).unwrap_or_default();
+    Some(format!("history on {address} goes back to {time}zxid {}\n", start.zxid))
+}
+
+/// True in a pod of the Helm chart, which sets these variables.
+fn is_in_chart() -> bool {
+    ["CHART_NAME", "CHART_DOMAIN"].iter().all(|name| std::env::var_os(name).is_some())
+}
+
+/// Gives a problem the paths and the remedies of the chart's pods.
+fn fit_to_chart(problem: &str) -> String {
+    let mut text = problem
+        .replace(" zoo.cfg`", " /data/member/zoo.cfg`")
+        .replace("`rookeeper cluster", "`/chart/admin.sh cluster");
+    for (words, remedy) in CHART_REMEDIES {
+        if words.iter().any(|word| problem.contains(word)) {
+            text.extend(["\n  with the Helm chart: ", remedy]);
+        }
+    }
+    text
+}
+
+/// Formats the table, the problem of each member, and the summary.
+fn report(rows: &[Row], health: &str, has_members: bool) -> String {
+    let paint = |color: Color, text: &str| command::paint(color, text, &io::stdout());
+    let lines: Vec<_> =
+        [HEADER.map(String::from)].into_iter().chain(rows.iter().map(cells)).collect();
+    let mut text = String::new();
+    for (number, line) in align_columns(&lines).into_iter().enumerate() {
+        let row = number.checked_sub(1).map(|index| &rows[index]);
+        let has_failed =
+            row.is_some_and(|row| !row.srvr.mode.is_serving() || row.divergence.is_some());
+        text += &if has_failed { paint(Color::Red, &line) } else { line };
+        text += "\n";
+    }
+    text += "\n";
+
+    text.extend(rows.iter().filter_map(describe_history));
+    for row in rows {
+        for error in row.problems() {
+            let [id, address, ..] = cells(row);
+            let name = if row.address.is_some() { address } else { format!("server {id}") };
+            let error = if is_in_chart() { fit_to_chart(error) } else { error.clone() };
+            text += &format!("{name}: {error}\n");
+        }
+    }
+
+    if !has_members && rows.iter().any(|row| row.srvr.mode.is_member()) {
+        text += match rows.iter().any(|row| row.srvr.is_3_4()) {
+            true => {
+                "ZooKeeper 3.4 publishes no member list; `rookeeper doctor` reads it from zoo.cfg\n"
+            }
+            false if is_in_chart() => {
+                "the member list cannot be read; run `/chart/admin.sh status`, which asks every pod\n"
+            }
+            false => "the member list cannot be read; allow the word conf, or use --auth or SASL\n",
+        };
+    }
+
+    let color = match health {
+        "healthy" => Color::Green,
+        "degraded" => Color::Yellow,
+        _ => Color::Red,
+    };
+    let serving = rows.iter().filter(|row| row.srvr.mode.is_serving()).count();
+    text + &format!("{}: {serving} of {} serving\n", paint(color, health), rows.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_fits_a_pod_of_the_chart() {
+        let text = fit_to_chart("its limits file is invalid; run `rookeeper doctor zoo.cfg` there");
+        assert!(text.contains("doctor /data/member/zoo.cfg`") && text.contains("clientLimits"));
+        assert!(fit_to_chart("run `rookeeper recover resync zoo.cfg`").contains("volume claims"));
+        assert_eq!(fit_to_chart("Connection refused"), "Connection refused");
+    }
+}

@@ -1,0 +1,123 @@
+//! `rookeeper cp` and `rookeeper mv`.
+
+use command::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
+use ops::check_path;
+use ops::subtree::{
+    WriteOptions, Znodes, check_movable, check_source_deletable, check_target_outside,
+    delete_copied, read_subtree, write_subtree,
+};
+use serde_json::json;
+
+use super::context::{Context, CounterOptions, SubtreeCommand, notify};
+use crate::common::session::parse_path;
+
+const ROOT_DIFFERS: &str =
+    "/ keeps its own data and ACL, which differ; cp -f and import -f replace them";
+
+/// Copy a subtree, except its ephemeral znodes.
+#[derive(clap::Args)]
+#[command(after_help = "Example:\n  rookeeper cp /app /app-copy")]
+pub struct Cp {
+    /// Path of the subtree.
+    #[arg(value_parser = parse_path)]
+    pub(crate) source: String,
+
+    #[command(flatten)]
+    pub(crate) target: Target,
+}
+
+impl SubtreeCommand for Cp {
+    async fn execute(&self, context: &Context<'_>) -> CommandResult {
+        let (copied, _) = self.copy(context, false).await?;
+        context.print_summary(json!({ "path": self.target.path, "copied": copied.len() }));
+        Ok(())
+    }
+}
+
+impl Cp {
+    /// Returns the paths and versions of the source's znodes, and the number that were skipped.
+    async fn copy(&self, context: &Context<'_>, is_move: bool) -> CommandResult<(Znodes, usize)> {
+        let source = check_path(&self.source)?;
+        let target = check_path(&self.target.path)?;
+        check_target_outside(source, target)?;
+
+        let counters = self.target.counters.choose()?;
+        let (mut nodes, skipped) = read_subtree(context.client, source, counters).await?;
+        if is_move {
+            check_source_deletable(context.client, source, &nodes).await?;
+        }
+
+        let (count, root_differs) = self.target.write(context, &mut nodes).await?;
+        eprint_line(&format!("copied {count} znodes to {target}"));
+        context.report_skipped(&skipped)?;
+        Ok((nodes, skipped.count + usize::from(root_differs)))
+    }
+}
+
+/// Copy a subtree, then delete the source unless it has ephemeral znodes.
+#[derive(clap::Args)]
+#[command(after_help = "Example:\n  rookeeper mv /app /old-app")]
+pub struct Mv {
+    #[command(flatten)]
+    pub(crate) copy: Cp,
+}
+
+impl SubtreeCommand for Mv {
+    async fn execute(&self, context: &Context<'_>) -> CommandResult {
+        let Cp { source, target } = &self.copy;
+        check_movable(check_path(source)?, check_path(&target.path)?, target.overwrites)?;
+
+        let (copied, skipped) = self.copy.copy(context, true).await?;
+        if skipped > 0 {
+            return Err(CommandError::new(format!(
+                "{source} was not deleted, because some znodes were not copied"
+            )));
+        }
+
+        delete_copied(context.client, source, &copied).await?;
+        eprint_if_terminal(&format!("deleted {} znodes in subtree {source}", copied.len()));
+        context.print_summary(json!({ "path": target.path, "moved": copied.len() }));
+        Ok(())
+    }
+}
+
+/// Where and how a copy is written.
+#[derive(clap::Args)]
+pub(crate) struct Target {
+    /// The path that the subtree's root gets, not its parent.
+    #[arg(value_name = "TARGET", value_parser = parse_path)]
+    pub(crate) path: String,
+
+    /// Overwrite znodes that exist.
+    #[arg(short = 'f')]
+    pub(crate) overwrites: bool,
+
+    #[command(flatten)]
+    pub(crate) counters: CounterOptions,
+}
+
+impl Target {
+    /// Returns the number of znodes written, and whether `/` was left different.
+    pub(super) async fn write(
+        &self,
+        context: &Context<'_>,
+        znodes: &mut Znodes,
+    ) -> CommandResult<(usize, bool)> {
+        let options = WriteOptions {
+            overwrite: self.overwrites,
+            counters: self.counters.choose()?,
+            notify: &notify,
+            trace: &notify,
+        };
+        let written = write_subtree(context.client, &self.path, znodes, options).await?;
+
+        context.report_ttls().await;
+        if written.root_differs {
+            if context.is_strict {
+                return Err(CommandError::new(ROOT_DIFFERS));
+            }
+            eprint_line(ROOT_DIFFERS);
+        }
+        Ok((written.count, written.root_differs))
+    }
+}
