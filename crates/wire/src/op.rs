@@ -150,18 +150,7 @@ impl OpCode {
     /// True for those of Keeper's extensions that become a transaction.
     #[must_use]
     pub const fn is_keeper_write(self) -> bool {
-        use OpCode::{
-            CheckNotExists, CheckStat, CreateIfNotExists, KeeperMulti, RemoveRecursive, TryRemove,
-        };
-        matches!(
-            self,
-            CheckNotExists
-                | CreateIfNotExists
-                | RemoveRecursive
-                | CheckStat
-                | TryRemove
-                | KeeperMulti
-        )
+        self.is_keeper() && self.is_write()
     }
 
     /// True for a multi of writes, in either protocol.
@@ -173,24 +162,19 @@ impl OpCode {
     /// True if the operation becomes a transaction.
     #[must_use]
     pub const fn is_write(self) -> bool {
-        use OpCode::{
-            CloseSession, Create, Create2, CreateContainer, CreateSession, CreateTtl, Delete,
-            DeleteContainer, Multi, Reconfig, SetAcl, SetData,
-        };
-        matches!(
-            self,
-            Create
-                | Create2
-                | CreateContainer
-                | CreateTtl
-                | Delete
-                | DeleteContainer
-                | SetData
-                | SetAcl
-                | Multi
-                | Reconfig
-                | CreateSession
-                | CloseSession
-        ) || self.is_keeper_write()
+        use OpCode::*;
+
+        // There is no wildcard, so that a new opcode cannot pass for a read.
+        match self {
+            Create | Create2 | CreateContainer | CreateTtl | Delete | DeleteContainer | SetData
+            | SetAcl | Multi | Reconfig | CreateSession | CloseSession | CheckNotExists
+            | CreateIfNotExists | RemoveRecursive | CheckStat | TryRemove | KeeperMulti => true,
+            Error | Notification | Exists | GetData | GetAcl | GetChildren | Sync | Ping
+            | GetChildren2 | Check | CheckWatches | RemoveWatches | MultiRead | Auth
+            | SetWatches | Sasl | GetEphemerals | GetAllChildrenNumber | SetWatches2 | AddWatch
+            | WhoAmI | FilteredList | ListWithData | ListRecursive | KeeperMultiRead | Admin => {
+                false
+            }
+        }
     }
 }

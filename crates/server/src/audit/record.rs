@@ -96,6 +96,27 @@ impl Event {
         })
     }
 
+    /// The event of a request that could not be decoded.
+    pub(super) fn of_undecodable(op: wire::OpCode) -> Option<Event> {
+        use wire::OpCode::*;
+
+        // There is no wildcard, so that a new opcode cannot be logged as another operation.
+        let operation = match op {
+            Create | Create2 | CreateContainer | CreateTtl | CreateIfNotExists => "create",
+            Delete | DeleteContainer | TryRemove | RemoveRecursive => "delete",
+            SetData => "setData",
+            SetAcl => "setAcl",
+            Multi | KeeperMulti => Event::MULTI,
+            Reconfig => Event::RECONFIG,
+            CloseSession | CreateSession | CheckNotExists | CheckStat | Error | Notification
+            | Exists | GetData | GetAcl | GetChildren | Sync | Ping | GetChildren2 | Check
+            | CheckWatches | RemoveWatches | MultiRead | Auth | SetWatches | Sasl
+            | GetEphemerals | GetAllChildrenNumber | SetWatches2 | AddWatch | WhoAmI
+            | FilteredList | ListWithData | ListRecursive | KeeperMultiRead | Admin => return None,
+        };
+        Some(Event::new(operation, None))
+    }
+
     /// The memory of a record with this event, in bytes.
     pub(super) fn bytes(&self) -> usize {
         size_of::<Record>() + self.znode.iter().chain(&self.acl).map(String::len).sum::<usize>()

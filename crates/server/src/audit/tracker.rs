@@ -29,28 +29,9 @@ struct PendingWrite {
 
 impl PendingWrite {
     fn of(write: &ClientWrite<'_>) -> Option<PendingWrite> {
-        let event = match (write.request, write.op) {
-            (Some(request), _) => Event::of(request)?,
-            // The request could not be decoded.
-            (None, OpCode::Multi | OpCode::KeeperMulti) => Event::new(Event::MULTI, None),
-            (None, OpCode::Reconfig) => Event::new(Event::RECONFIG, None),
-            (None, OpCode::SetData) => Event::new("setData", None),
-            (None, OpCode::SetAcl) => Event::new("setAcl", None),
-            (
-                None,
-                OpCode::Delete
-                | OpCode::DeleteContainer
-                | OpCode::TryRemove
-                | OpCode::RemoveRecursive,
-            ) => Event::new("delete", None),
-            (
-                None,
-                OpCode::CloseSession
-                | OpCode::CreateSession
-                | OpCode::CheckNotExists
-                | OpCode::CheckStat,
-            ) => return None,
-            (None, _) => Event::new("create", None),
+        let event = match write.request {
+            Some(request) => Event::of(request)?,
+            None => Event::of_undecodable(write.op)?,
         };
 
         let parts: Vec<Option<Event>> = match write.request {
