@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::ArgMatches;
 use command::{CommandError, CommandResult, eprint_line};
 use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv};
+use inspect::member_report::{Directories, Question};
 use ops::LocalMember;
 use rookeeper_client::{Client, Server};
 use storage::DirectoryOptions;
@@ -233,17 +234,17 @@ pub fn find_development_server(
         it.host == "localhost" || it.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     };
     let ask = async |connection: &ConnectionOptions, server: &Server| {
-        let reply = connection.inspector(TIMEOUT).send(server, b"srvrdirs").await.ok()?;
-        let json = reply.lines().find_map(|line| line.strip_prefix("Directories: "))?;
-        serde_json::from_str::<(PathBuf, PathBuf, u16, bool)>(json)
-            .ok()
-            .filter(|it| it.2 == server.port)
+        let report =
+            connection.inspector(TIMEOUT).find_report(server, Question::Directories).await?;
+        report.directories.filter(|it| it.port == i32::from(server.port))
     };
 
     let chroot = chroot(connection);
     runtime::block_on(async {
         for server in connection.servers()?.into_iter().filter(is_local) {
-            let Some((data_dir, ..)) = ask(connection, &server).await else { continue };
+            let Some(Directories { data_dir, .. }) = ask(connection, &server).await else {
+                continue;
+            };
             let mut connection =
                 ConnectionOptions { server: format!("{server}{chroot}"), ..connection.clone() };
             if !platform::IS_WINDOWS {
@@ -251,7 +252,9 @@ pub fn find_development_server(
             }
 
             // The port may be a tunnel, so only the answer on the local socket counts.
-            if let Some((data_dir, data_log_dir, _, is_member)) = ask(&connection, &server).await {
+            if let Some(Directories { data_dir, data_log_dir, is_member, .. }) =
+                ask(&connection, &server).await
+            {
                 let dirs = DirectoryOptions { data_dir, data_log_dir, autocreate: false };
                 return Ok(Some(DevelopmentServer { dirs, is_member, connection }));
             }

@@ -6,6 +6,7 @@ use command::{CommandError, CommandResult, eprint_line, outln, write_output};
 use formats::escape::{escape_field, escape_json};
 use futures_util::future::join_all;
 use inspect::history::{Moment, Source};
+use inspect::member_report::Question;
 use ops::PathContext;
 use ops::sessions::parse_session_id;
 use ops::undo::{
@@ -307,13 +308,10 @@ fn is_up_to_date(source: &Source) -> bool {
 async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandResult<bool> {
     let inspector = connection.inspector(ID_TIMEOUT);
     let servers = connection.servers()?;
-    let replies = join_all(servers.iter().map(|it| inspector.send(it, b"srvrdigest"))).await;
+    let reports =
+        join_all(servers.iter().map(|it| inspector.find_report(it, Question::Digest))).await;
 
-    let ids = replies
-        .iter()
-        .flatten()
-        .flat_map(|it| it.lines())
-        .filter_map(|it| it.strip_prefix("Ensemble id: "));
+    let ids = reports.iter().flatten().filter_map(|it| it.ensemble_id.as_ref());
     match ids.clone().find(|other| *other != id) {
         Some(other) => {
             Err(other_ensemble(&format!("its id is {id}, and that of the servers is {other}")))

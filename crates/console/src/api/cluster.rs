@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use inspect::member_report::Question;
 use ops::Login;
 use ops::members::{
     Divergences, Inspector, MemberCache, Members, Probe, Row, WordError, assess, find_tls_ports,
@@ -150,8 +151,7 @@ impl Cluster {
     async fn process_bytes(&self, members: &Members, row: &Row) -> Option<u64> {
         let address = row.address.as_ref().filter(|_| row.srvr.is_rookeeper())?;
         let (_, server) = members.addresses().find(|(_, it)| it.to_string() == *address)?;
-        let response = self.inspector.send(server, b"srvrmemory").await.ok()?;
-        response.lines().find_map(|line| line.strip_prefix("Resident bytes: "))?.parse().ok()
+        self.inspector.find_report(server, Question::Memory).await?.resident_bytes
     }
 
     /// Returns a server's address, and its figures from `mntr` unless that word is disabled.

@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use inspect::member_report::{MemberReport, Question, hex};
 use rookeeper_client::{Client, Server};
 
-use super::replies::{field, hex};
-use super::votes::{Voters, check_vote, parse_voters};
-use super::{Inspector, Mode, Row, Srvr};
+use super::votes::{Voters, check_vote};
+use super::{Answer, Inspector, Mode, Row, Srvr, WordError};
 
 /// Java reads its zxid and its znode count separately, so they must last this long.
 const SETTLE_TIME: Duration = Duration::from_millis(200);
@@ -87,17 +87,15 @@ struct Sample {
 }
 
 impl Sample {
-    fn parse(srvr: &str) -> Sample {
-        let parsed = Srvr::parse(srvr);
-        let digest = field(srvr, "Digest").and_then(|it| it.split_once(" at "));
+    fn new(srvr: &Srvr, report: MemberReport) -> Sample {
         Sample {
-            znodes: parsed.zxid.zip(parsed.znodes),
-            ensemble_id: field(srvr, "Ensemble id").map(str::to_owned),
-            digest: digest.and_then(|(digest, zxid)| hex(zxid).zip(hex(digest))),
-            mismatches: field(srvr, "Digest mismatches").and_then(|it| it.parse().ok()),
+            znodes: srvr.zxid.zip(srvr.znodes),
+            ensemble_id: report.ensemble_id,
+            digest: report.digest,
+            mismatches: report.mismatches,
             history: BTreeMap::new(),
-            voters: parse_voters(srvr),
-            depends_on_charset: field(srvr, "Path charset").is_some(),
+            voters: report.voters,
+            depends_on_charset: report.depends_on_charset,
         }
     }
 
@@ -282,14 +280,23 @@ impl Inspector {
 
     /// A word that fails leaves its part of the sample empty.
     async fn sample(&self, row: &Row, server: &Server) -> Sample {
-        // Java resets a connection that has unread bytes.
-        let word: &[u8] = if row.srvr.is_rookeeper() { b"srvrdigest" } else { b"srvr" };
-        let mut sample = Sample::parse(&self.send(server, word).await.unwrap_or_default());
+        let mut sample = self.ask_digest(row, server).await.unwrap_or_default();
         if sample.mismatches.is_none() {
             let mntr = self.mntr(server).await.ok();
             sample.mismatches = mntr.and_then(|it| it.get("zk_digest_mismatches_count"));
         }
         sample
+    }
+
+    async fn ask_digest(&self, row: &Row, server: &Server) -> Result<Sample, WordError> {
+        if !row.srvr.is_rookeeper() {
+            return Ok(Sample::new(&self.srvr(server).await?, MemberReport::default()));
+        }
+        match self.ask(server, Question::Digest).await? {
+            Answer::Report(srvr, _) if !srvr.mode.is_serving() => Err(WordError::NotServing),
+            Answer::Report(srvr, report) => Ok(Sample::new(&srvr, report)),
+            Answer::NotOffered => Ok(Sample::default()),
+        }
     }
 
     /// Opens and closes a session. If that fails, the next sample shows no change.
@@ -303,17 +310,17 @@ impl Inspector {
 mod tests {
     use super::*;
 
+    fn parse(reply: &str) -> Sample {
+        Sample::new(&Srvr::parse(reply), MemberReport::parse(reply))
+    }
+
     fn ours(zxid: u64, digest: u64, mismatches: u64) -> Sample {
-        Sample::parse(&format!("Digest: {digest:#x} at {zxid:#x}\nDigest mismatches: {mismatches}"))
+        parse(&format!("Digest: {digest:#x} at {zxid:#x}\nDigest mismatches: {mismatches}"))
     }
 
     fn java(zxid: u64, znodes: u64, mismatches: Option<u64>, history: &[(u64, i64)]) -> Sample {
         let history = history.iter().copied().collect();
-        Sample {
-            mismatches,
-            history,
-            ..Sample::parse(&format!("Zxid: {zxid:#x}\nNode count: {znodes}"))
-        }
+        Sample { mismatches, history, ..parse(&format!("Zxid: {zxid:#x}\nNode count: {znodes}")) }
     }
 
     #[test]
@@ -346,7 +353,7 @@ mod tests {
 
     #[test]
     fn a_member_of_another_ensemble_differs_at_any_zxid() {
-        let samples = ["a", "b"].map(|id| Sample::parse(&format!("Ensemble id: {id}")));
+        let samples = ["a", "b"].map(|id| parse(&format!("Ensemble id: {id}")));
         assert!(evidence(1, &samples, &samples).unwrap().contains("ensemble b, not a"));
     }
 

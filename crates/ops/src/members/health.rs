@@ -3,11 +3,11 @@
 use command::CommandError;
 use formats::escape::escape_field;
 use futures_util::future::join_all;
+use inspect::member_report::{MemberReport, Question};
 use rookeeper_client::Server;
 use serde::Serialize;
 
 use super::discovery::Target;
-use super::replies::field;
 use super::{HistoryStart, Inspector, Members, Mode, Srvr, WordError};
 
 /// The state of one server.
@@ -31,9 +31,9 @@ pub struct Row {
     pub warning: Option<String>,
     /// What an operator should know, although the server is healthy.
     pub note: Option<String>,
-    /// True if it refuses writes that add data.
+    /// Its answer to [`Question::Cause`].
     #[serde(skip)]
-    pub is_low_on_memory: bool,
+    pub report: MemberReport,
     /// The start of the member's history, if `srvrhistory` has reported one.
     pub history: Option<HistoryStart>,
     #[serde(skip)]
@@ -46,10 +46,19 @@ impl Row {
         [&self.error, &self.divergence, &self.warning, &self.note].into_iter().flatten()
     }
 
-    /// True if the server runs, and has named what keeps it from serving.
-    #[must_use]
-    pub fn has_obstacle(&self) -> bool {
-        self.srvr.mode == Mode::NotServing && self.error != Some(WordError::NotServing.to_string())
+    fn set_report(&mut self, report: MemberReport) {
+        let escape = |text: &str| escape_field(text).into_owned();
+        if let Some(obstacle) = &report.obstacle {
+            self.error = Some(escape(obstacle));
+        }
+
+        if self.srvr.is_rookeeper() {
+            let warnings = [&report.low_memory, &report.warning, &report.lost];
+            let warnings = warnings.into_iter().flatten().map(|it| escape(it));
+            self.warning = warnings.reduce(|all, next| format!("{all}; {next}"));
+            self.note = report.note.as_deref().map(escape);
+        }
+        self.report = report;
     }
 }
 
@@ -70,33 +79,14 @@ impl Inspector {
             Err((mode, error)) => (Srvr { mode, ..Srvr::default() }, Some(error)),
         };
 
-        let causes = match server.as_ref().filter(|_| srvr.is_rookeeper()) {
-            Some(server) => self.send(server, b"srvrcause").await.unwrap_or_default(),
-            None => String::new(),
-        };
-        let memory = field(&causes, "Memory");
-        let warnings = [memory, field(&causes, "Warning"), field(&causes, "Lost")];
-        let warnings: Vec<&str> = warnings.into_iter().flatten().collect();
-        let warning =
-            (!warnings.is_empty()).then(|| escape_field(&warnings.join("; ")).into_owned());
-
-        Row {
-            id,
-            address,
-            server,
-            srvr,
-            error,
-            warning,
-            note: field(&causes, "Note").map(|note| escape_field(note).into_owned()),
-            is_low_on_memory: memory.is_some(),
-            ..Row::default()
+        let mut row = Row { id, address, server, srvr, error, ..Row::default() };
+        if (row.srvr.is_rookeeper() || row.srvr.mode == Mode::NotServing)
+            && let Some(server) = &target.server
+            && let Some(report) = self.find_report(server, Question::Cause).await
+        {
+            row.set_report(report);
         }
-    }
-
-    /// The first of these lines that the server adds to `srvrcause`.
-    pub async fn cause(&self, server: &Server, keys: &[&str]) -> Option<String> {
-        let reply = self.send(server, b"srvrcause").await.ok()?;
-        keys.iter().find_map(|key| field(&reply, key)).map(|it| escape_field(it).into_owned())
+        row
     }
 
     /// How to reach a member that lists no port for this kind of client.
@@ -116,10 +106,7 @@ impl Inspector {
         Err(match self.srvr(server).await {
             Ok(srvr) if srvr.mode != Mode::Unknown => return Ok(srvr),
             Ok(_) => (Mode::Unknown, "the response is not ZooKeeper's".to_owned()),
-            Err(error @ WordError::NotServing) => {
-                let cause = self.cause(server, &["Cause"]).await;
-                (Mode::NotServing, cause.unwrap_or_else(|| error.to_string()))
-            }
+            Err(error @ WordError::NotServing) => (Mode::NotServing, error.to_string()),
             Err(error @ WordError::NotAllowed) => (Mode::Unknown, error.to_string()),
             Err(error) if target.is_guess => {
                 (Mode::Down, format!("{error}; this port is a guess; {advice}"))

@@ -1,9 +1,9 @@
 //! Asks each member how far back its history goes (C-213).
 
 use futures_util::future::join_all;
+use inspect::member_report::{MemberReport, Question};
 use serde::Serialize;
 
-use super::replies::{field, hex};
 use super::{Inspector, Row};
 
 /// The oldest state that a member's files have.
@@ -24,15 +24,15 @@ impl Inspector {
         let ours = rows.iter_mut().filter(|row| row.srvr.is_rookeeper());
         join_all(ours.map(|row| async move {
             let Some(server) = &row.server else { return };
-            row.history = parse(&inspector.send(server, b"srvrhistory").await.unwrap_or_default());
+            row.history = inspector.find_report(server, Question::History).await.and_then(start_of);
         }))
         .await;
     }
 }
 
-fn parse(reply: &str) -> Option<HistoryStart> {
+fn start_of(report: MemberReport) -> Option<HistoryStart> {
     Some(HistoryStart {
-        zxid: format!("{:#x}", hex(field(reply, "History zxid")?)?),
-        time_ms: field(reply, "History time").and_then(|ms| ms.parse().ok()),
+        zxid: format!("{:#x}", report.history_zxid?),
+        time_ms: report.history_time_ms,
     })
 }

@@ -3,13 +3,14 @@
 use std::io;
 use std::time::Duration;
 
+use inspect::member_report::{MemberReport, Question};
 use rookeeper_client::{AddressError, Client, Server, Transport};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::tls_port::{NEEDS_TLS, is_tls_port};
-use super::{Mntr, Srvr};
+use super::{Mntr, Mode, Srvr};
 use crate::{ClientSettings, close_session};
 
 /// The size limit of a response. `dump` and `wchp` grow with the ephemeral znodes and watches.
@@ -43,6 +44,15 @@ impl std::fmt::Display for WordError {
     }
 }
 
+/// A server's answer to a [`Question`].
+#[expect(clippy::large_enum_variant, reason = "it is unpacked at once")]
+pub enum Answer {
+    /// Its reply to `srvr`, and what it has added. A release before the question adds nothing.
+    Report(Srvr, MemberReport),
+    /// The server is not Rookeeper, or does not whitelist the word.
+    NotOffered,
+}
+
 /// How to query servers.
 #[derive(Clone)]
 pub struct Inspector {
@@ -70,6 +80,32 @@ impl Inspector {
     /// Sends `srvr`, which every server allows.
     pub async fn srvr(&self, server: &Server) -> Result<Srvr, WordError> {
         Ok(Srvr::parse(&self.send(server, b"srvr").await?))
+    }
+
+    /// Asks for a part of a member's report. Java may reset the connection, for its unread bytes.
+    pub async fn ask(&self, server: &Server, question: Question) -> Result<Answer, WordError> {
+        let reply = match self.send(server, question.request()).await {
+            Ok(reply) => reply,
+            Err(WordError::NotServing) => NOT_SERVING.to_owned(),
+            Err(WordError::NotAllowed) => return Ok(Answer::NotOffered),
+            Err(error) => return Err(error),
+        };
+
+        let mut srvr = Srvr::parse(&reply);
+        if reply.starts_with(NOT_SERVING) {
+            srvr.mode = Mode::NotServing;
+        } else if !srvr.is_rookeeper() {
+            return Ok(Answer::NotOffered);
+        }
+        Ok(Answer::Report(srvr, MemberReport::parse(&reply)))
+    }
+
+    /// Like [`ask`](Self::ask), for a detail on which no verdict depends.
+    pub async fn find_report(&self, server: &Server, question: Question) -> Option<MemberReport> {
+        match self.ask(server, question).await {
+            Ok(Answer::Report(_, report)) => Some(report),
+            Ok(Answer::NotOffered) | Err(_) => None,
+        }
     }
 
     /// Sends `mntr`.

@@ -15,6 +15,6 @@ pub use discovery::{Members, guess_client, low_byte, server_id_byte};
 pub use divergence::{Divergences, Probe};
 pub use health::{Row, assess};
 pub use history_start::HistoryStart;
-pub use inspector::{Inspector, WordError};
+pub use inspector::{Answer, Inspector, WordError};
 pub use replies::{Mntr, Mode, Srvr, parse_release};
 pub use tls_port::find_tls_ports;

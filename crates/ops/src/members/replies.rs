@@ -1,5 +1,6 @@
 //! Parses the replies to `srvr` and `mntr`.
 
+use inspect::member_report::{field, hex};
 use serde::{Serialize, Serializer};
 
 /// The mode that a server reports, or why it reports none.
@@ -130,15 +131,6 @@ fn serialize_mode<S: Serializer>(mode: &Mode, serializer: S) -> Result<S::Ok, S:
 /// Zxids are strings in JSON, because many readers lose precision above 2^53.
 fn serialize_zxid<S: Serializer>(zxid: &Option<u64>, serializer: S) -> Result<S::Ok, S::Error> {
     zxid.map(|zxid| format!("{zxid:#x}")).serialize(serializer)
-}
-
-/// The value of a `Name: value` line of `srvr`.
-pub(super) fn field<'a>(srvr: &'a str, name: &str) -> Option<&'a str> {
-    srvr.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
-}
-
-pub(super) fn hex(text: &str) -> Option<u64> {
-    u64::from_str_radix(text.trim_start_matches("0x"), 16).ok()
 }
 
 /// The three numbers at the start of a version.

@@ -2,16 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::replies::field;
 use super::{Mode, Row};
 
-/// The ids of the voters in one member's list.
+/// The ids of the voters in one member's list. Java servers and releases up to 0.1.1 name none.
 pub(super) type Voters = BTreeSet<i64>;
-
-/// Reads the reply to `srvrdigest`. Java servers and releases up to 0.1.1 name no voters.
-pub(super) fn parse_voters(reply: &str) -> Option<Voters> {
-    field(reply, "Voters")?.split(',').map(|id| id.parse().ok()).collect()
-}
 
 /// The warning for a learner with the list `own`, if it needs one.
 pub(super) fn check_vote(row: &Row, own: Option<&Voters>, of_leader: &Voters) -> Option<String> {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cli::common::runtime;
 use command::CommandResult;
+use inspect::member_report::Question;
 use ops::ClientSettings;
 use ops::members::{Inspector, Mode, Probe, Row, parse_release};
 use rookeeper_client::Server;
@@ -75,7 +76,9 @@ impl EnsembleCheck {
     #[must_use]
     pub(super) fn find_low_memory(server: &Server) -> Option<String> {
         let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
-        runtime::block_on(async { Ok(inspector.cause(server, &["Memory"]).await) }).ok()?
+        runtime::block_on(async { Ok(inspector.find_report(server, Question::Cause).await) })
+            .ok()??
+            .low_memory
     }
 
     /// Asks a running server for its version.
@@ -101,8 +104,9 @@ impl EnsembleCheck {
         let version = row.srvr.version.as_ref().and_then(|it| it.split(',').next());
         let version = version.map(|it| format!(", version {it}")).unwrap_or_default();
         self.lines.push(format!("server {id} at {address}: {}{version}", mode.name()));
-        let is_error =
-            row.divergence.is_some() || row.is_low_on_memory || is_own && row.has_obstacle();
+        let is_error = row.divergence.is_some()
+            || row.report.low_memory.is_some()
+            || is_own && row.report.obstacle.is_some();
         let mark = if is_error { "error:" } else { "!" };
         self.lines.extend(row.problems().map(|problem| format!("  {mark} {problem}")));
         self.has_errors |= is_error;

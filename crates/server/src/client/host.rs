@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use base::SessionId;
+use inspect::member_report::{Directories, MemberReport, Question};
 use node::{
     ClientError, ClientInput, Completion, ConnectionEvent, ConnectionHost, DirectReads, Handshake,
     Input, LARGE_REQUEST_BYTES, SaslExchange, SaslStep, ServerMode, WordMatch,
@@ -66,13 +67,16 @@ impl Host<'_> {
         let address = self.client.peer.ip();
         let mut answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
 
-        if bytes.starts_with(b"srvrcause") && status.whitelist.allows(word) {
-            answer += &explain_refusals(status, address);
+        if bytes.starts_with(Question::Cause.request()) && status.whitelist.allows(word) {
+            answer += &explain_refusals(status, address).to_string();
         }
 
         let trusts_loopback =
             self.context.settings.auth_policy.loopback_access != node::SessionAccess::None;
-        if bytes.starts_with(b"srvrdirs") && trusts_loopback && address.is_loopback() {
+        if bytes.starts_with(Question::Directories.request())
+            && trusts_loopback
+            && address.is_loopback()
+        {
             answer += &describe_directories(status);
         }
         answer
@@ -337,12 +341,13 @@ impl ConnectionHost for Host<'_> {
 /// The line with which `rookeeper history` finds the files of a developer's server.
 fn describe_directories(status: &StatusCollector) -> String {
     let storage::Layout { snap_dir, log_dir } = status.driver.shared.directory.layout();
-    let [data, logs] = [snap_dir, log_dir].map(|it| platform::file::parent(it).to_string_lossy());
-    let port = status.client_port.load(Ordering::Relaxed);
-    format!(
-        "Directories: {}\n",
-        serde_json::json!([data, logs, port, status.driver.links.is_some()])
-    )
+    let directories = Directories {
+        data_dir: platform::file::parent(snap_dir).into(),
+        data_log_dir: platform::file::parent(log_dir).into(),
+        port: status.client_port.load(Ordering::Relaxed),
+        is_member: status.driver.links.is_some(),
+    };
+    MemberReport { directories: Some(directories), ..MemberReport::default() }.to_string()
 }
 
 fn append_answer(client: &ConnectionHandle, recorder: &Recorder, answer: String) {

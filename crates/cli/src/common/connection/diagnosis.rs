@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use command::CommandError;
+use formats::escape::escape_field;
 use futures_util::future::join_all;
+use inspect::member_report::Question;
 use ops::ClientSettings;
 use ops::members::{Inspector, find_tls_ports};
 use rookeeper_client::{Client, ConnectCause, ErrorCode, Server};
@@ -104,14 +106,19 @@ impl ConnectionOptions {
     /// Asks the servers what may be behind this error. The protocol has no code for low memory or
     /// for a client limit.
     pub(crate) async fn find_refusal(&self, code: Option<ErrorCode>) -> Option<String> {
-        let keys: &[&str] = match code? {
-            ErrorCode::OperationTimeout => &["Memory", "Limit"],
-            ErrorCode::NoAuth | ErrorCode::ConnectionLoss => &["Limit"],
+        let may_be_memory = match code? {
+            ErrorCode::OperationTimeout => true,
+            ErrorCode::NoAuth | ErrorCode::ConnectionLoss => false,
             _ => return None,
         };
         let inspector = Inspector::new(&self.settings, RESPONSE_TIMEOUT / 4);
         let ask = async |server: Server| {
-            Some(format!("server {server}: {}", inspector.cause(&server, keys).await?))
+            let report = inspector.find_report(&server, Question::Cause).await?;
+            let cause = match report.low_memory {
+                Some(cause) if may_be_memory => cause,
+                _ => report.exceeded_limits?,
+            };
+            Some(format!("server {server}: {}", escape_field(&cause)))
         };
         join_all(self.servers().ok()?.into_iter().map(ask)).await.into_iter().flatten().next()
     }

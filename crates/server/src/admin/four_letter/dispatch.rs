@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use engine::explain_obstacle;
+use inspect::member_report::{MemberReport, Question};
 use tree::ConnId;
 
 use super::text::truncation_notice;
@@ -19,7 +20,7 @@ use crate::memory::headroom;
 use crate::metrics::{Counter, resident_bytes};
 
 /// The text after `srvr` that asks for the start of the history. No other `srvr` is a slow word.
-const HISTORY: &[u8] = b"history";
+const HISTORY: &[u8] = Question::History.suffix();
 
 fn lane(word: Word) -> Option<Lane> {
     match word {
@@ -77,11 +78,10 @@ pub(crate) fn answer_word(
             mask.to_string()
         }
         (Word::Envi, _) => answer(bytes_max, |out| envi(out, &status.environment)),
-        (Word::Srvr, None) if after.starts_with(b"cause") => {
+        (Word::Srvr, None) if after.starts_with(Question::Cause.suffix()) => {
             let obstacle = status.driver.lock().engine.core.obstacle();
-            obstacle.map_or(NOT_SERVING.into(), |it| {
-                format!("{NOT_SERVING}Cause: {}\n", explain_obstacle(it))
-            })
+            let obstacle = obstacle.map(explain_obstacle);
+            format!("{NOT_SERVING}{}", MemberReport { obstacle, ..MemberReport::default() })
         }
         (_, None) => NOT_SERVING.into(),
         (Word::Crst, _) => {
@@ -92,53 +92,45 @@ pub(crate) fn answer_word(
             status.driver.metrics.reset();
             SERVER_STATS_RESET.into()
         }
-        (Word::Srvr, Some(mode)) if after.starts_with(b"digest") => answer(bytes_max, |out| {
+        (Word::Srvr, Some(mode)) => answer(bytes_max, |out| {
             srvr(out, &status.server(mode))?;
-            write_digest(status, out)
-        }),
-        (Word::Srvr, Some(mode)) if after.starts_with(b"memory") => answer(bytes_max, |out| {
-            srvr(out, &status.server(mode))?;
-            resident_bytes().map_or(Ok(()), |bytes| writeln!(out, "Resident bytes: {bytes}"))
-        }),
-        (Word::Srvr, Some(mode)) if after == HISTORY => answer(bytes_max, |out| {
-            srvr(out, &status.server(mode))?;
-            write_history_start(status, out)
+            write!(out, "{}", report(status, after))
         }),
         (_, Some(mode)) => answer(bytes_max, |out| write(status, mode, requester, word, out)),
     }
 }
 
-/// The lines that `srvrdigest` adds to `srvr`, with which `rookeeper status` compares the members
-/// under the default whitelist (C-143).
-fn write_digest(status: &StatusCollector, out: &mut BoundedText) -> fmt::Result {
-    let config = status.driver.lock().engine.core.membership().map(|it| it.committed.clone());
-    if let Some(config) = config {
-        let voters: Vec<_> = config.quorum.voters().map(|voter| voter.0.to_string()).collect();
-        writeln!(out, "Voters: {}", voters.join(","))?;
+/// What `suffix` asks a serving server to add to `srvr`.
+fn report(status: &StatusCollector, suffix: &[u8]) -> MemberReport {
+    let mut report = MemberReport::default();
+    if suffix.starts_with(Question::Digest.suffix()) {
+        add_digest(status, &mut report);
+    } else if suffix.starts_with(Question::Memory.suffix()) {
+        report.resident_bytes = resident_bytes();
+    } else if suffix == HISTORY
+        && let Some((zxid, time_ms)) =
+            status.history_start.get(status.driver.shared.directory.layout())
+    {
+        report.history_zxid = Some(zxid.0.cast_unsigned());
+        report.history_time_ms = time_ms;
     }
-
-    let identity = status.driver.lock().engine.core.identity_report().and_then(|it| it.identity);
-    if let Some(identity) = identity.filter(|it| it.is_committed) {
-        writeln!(out, "Ensemble id: {}", identity.id)?;
-    }
-
-    if let Some((zxid, digest, is_portable)) = status.digest() {
-        if !is_portable {
-            writeln!(out, "Path charset: UTF-8")?;
-        }
-        writeln!(out, "Digest: {digest:#x} at {zxid}")?;
-    }
-
-    let mismatches = status.driver.metrics.snapshot().counter(Counter::DigestMismatchesCount);
-    writeln!(out, "Digest mismatches: {mismatches}")
+    report
 }
 
-/// The lines that `srvrhistory` adds to `srvr`, unless the files cannot be read (C-213).
-fn write_history_start(status: &StatusCollector, out: &mut BoundedText) -> fmt::Result {
-    let start = status.history_start.get(status.driver.shared.directory.layout());
-    let Some((zxid, time_ms)) = start else { return Ok(()) };
-    writeln!(out, "History zxid: {zxid}")?;
-    time_ms.map_or(Ok(()), |ms| writeln!(out, "History time: {ms}"))
+/// With this, `rookeeper status` compares the members under the default whitelist (C-143).
+fn add_digest(status: &StatusCollector, report: &mut MemberReport) {
+    let config = status.driver.lock().engine.core.membership().map(|it| it.committed.clone());
+    report.voters = config.map(|it| it.quorum.voters().map(|voter| voter.0).collect());
+
+    let identity = status.driver.lock().engine.core.identity_report().and_then(|it| it.identity);
+    report.ensemble_id = identity.filter(|it| it.is_committed).map(|it| it.id.to_string());
+
+    if let Some((zxid, digest, is_portable)) = status.digest() {
+        report.depends_on_charset = !is_portable;
+        report.digest = Some((zxid.0.cast_unsigned(), digest));
+    }
+    report.mismatches =
+        Some(status.driver.metrics.snapshot().counter(Counter::DigestMismatchesCount));
 }
 
 fn write(
@@ -150,7 +142,6 @@ fn write(
 ) -> fmt::Result {
     let connections = || status.clients(Some(requester)).map(|it| it.connection);
     match word {
-        Word::Srvr => srvr(out, &status.server(mode)),
         Word::Stat => stat(out, &status.server(mode), connections()),
         Word::Cons => cons(out, connections()),
         Word::Conf => conf(out, &status.conf()),
