@@ -4,6 +4,7 @@
 use std::fs::{self, DirEntry, Metadata};
 use std::path::Path;
 
+use command::Suggestion;
 use platform::file::owner;
 use platform::host::{effective_uid, name_of_user};
 use storage::{FileName, LOCK_FILE, Layout};
@@ -69,19 +70,10 @@ fn has_run_as_root(layout: &Layout) -> bool {
 
 /// `uid` is the server's likely user, or 0 if nothing points to one.
 fn advice(problem: &str, uid: u32, data_dir: &Path, data_log_dir: &Path) -> String {
-    let mut dirs = vec![quote(data_dir), quote(data_log_dir)];
+    let mut dirs = vec![data_dir, data_log_dir];
     dirs.dedup();
 
     let user = if uid == 0 { "USER".to_owned() } else { name_of_user(uid) };
-    let dirs = dirs.join(" ");
-    format!("note: {problem}; if the server runs as another user, run: chown -R {user} {dirs}")
-}
-
-/// A path as one word of a shell.
-fn quote(path: &Path) -> String {
-    let text = path.display().to_string();
-    if text.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it)) {
-        return text;
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
+    let chown = Suggestion::new("chown -R").arg(user).args(dirs.into_iter().map(Path::display));
+    format!("note: {problem}; if the server runs as another user, run: {chown}")
 }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
-use command::{CommandError, CommandResult, eprint_line, outln};
+use command::{CommandError, CommandResult, Suggestion, eprint_line, outln};
 use platform::file::{NewFile, create_dirs};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
@@ -204,11 +204,13 @@ ssl.quorum.trustStore.location={dir}/ca.pem
 
 /// Comments only, so that the output for one member can be appended to its zoo.cfg.
 fn client_lines(name: &str, store: &Path, dir: &Path) -> String {
-    let shown_store = store.display();
-    let shown_dir = dir.display();
+    let shell = Suggestion::new("rookeeper shell --server HOST:2281 --trust-store")
+        .arg(dir.join("ca.pem").display())
+        .arg("--key-store")
+        .arg(store.display());
     let lines = format!(
         "Client {name} has the ACL id x509:CN={name}. Connect with:
-  rookeeper shell --server HOST:2281 --trust-store {shown_dir}/ca.pem --key-store {shown_store}
+  {shell}
 or with these Java client properties:
   zookeeper.client.secure=true
   zookeeper.clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty

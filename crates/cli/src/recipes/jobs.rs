@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::print_line;
+use command::{Suggestion, print_line};
 use futures_util::FutureExt;
 use rookeeper_recipes::{Job, JobState, JobStatus, Jobs};
 use tokio::sync::watch;
@@ -211,7 +211,7 @@ impl RecipeCommand for Command {
     fn check(&self) -> Result<(), String> {
         match self {
             Command::Work(Worker { place, work, .. }) => {
-                work.check(&format!("rookeeper job work {}", place.path))
+                work.check(&Suggestion::new("rookeeper job work").arg(&place.path))
             }
             _ => Ok(()),
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use command::print_line;
+use command::{Suggestion, print_line};
 use futures_util::FutureExt;
 use futures_util::future::{Either, pending, select, select_all};
 use rookeeper_client::{ReadError, Zxid};
@@ -105,7 +105,7 @@ impl RecipeCommand for Lock {
     fn check(&self) -> Result<(), String> {
         match self.revoke {
             true => Ok(()),
-            false => self.work.check(&format!("rookeeper lock {}", self.path)),
+            false => self.work.check(&Suggestion::new("rookeeper lock").arg(&self.path)),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use command::{CommandError, CommandResult, eprint_line, outln};
+use command::{CommandResult, eprint_line, outln};
 use formats::escape::{escape_field, escape_json};
 use inspect::history::show_time;
 use ops::space::{CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupOutcome, CleanupSummary, Group};
@@ -54,9 +54,7 @@ impl DeleteOptions {
         let mut outcome = CleanupOutcome::default();
         let mut applied = Ok(());
         if self.yes && plan.planned > 0 && allowed.is_ok() {
-            let words = cleanup.undo_words(client).await?;
-            let words = words.iter().chain(undo_options).map(String::as_str);
-            let command = shlex::try_join(words).map_err(CommandError::new)?;
+            let command = cleanup.suggest_undo(client).await?.args(undo_options).to_string();
             // This comes first, so that an interrupted cleanup has printed it too.
             print_undo(&command, options);
             undo = Some(command);
@@ -148,14 +146,8 @@ fn print_undo(command: &str, options: &Options) {
 
 /// The options with which `undo` finds the history, and is a local operator. This blocks.
 pub(super) fn undo_options(connection: &ConnectionOptions) -> [String; 2] {
-    if let Some(member) = &connection.member {
-        // A relative path with directories would not work beside the file.
-        let has_directories = member.file.components().count() > 1;
-        let file = match std::path::absolute(&member.file) {
-            Ok(absolute) if has_directories => absolute,
-            _ => member.file.clone(),
-        };
-        return ["--config".to_owned(), file.display().to_string()];
+    if connection.member.is_some() {
+        return connection.to_words();
     }
 
     match find_development_server(connection) {

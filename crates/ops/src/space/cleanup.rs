@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use command::{CommandError, CommandResult};
+use command::{CommandError, CommandResult, Suggestion};
 use formats::escape::escape_field;
 use futures_util::future::join_all;
 use inspect::applications::Applications;
@@ -217,7 +217,7 @@ impl Cleanup {
 
     /// Returns the start of the command that undoes the cleanup, which lacks only the source of the
     /// history. Call it before [`apply`](Self::apply), with a session that deletes nothing else.
-    pub async fn undo_words(&self, client: &Client) -> CommandResult<Vec<String>> {
+    pub async fn suggest_undo(&self, client: &Client) -> CommandResult<Suggestion> {
         self.check_owners()?;
         client.sync(&self.summary.path).await.for_path(&self.summary.path)?;
         let session = client.status().session;
@@ -227,9 +227,8 @@ impl Cleanup {
         let path = Chroot::of(&client.chroot()).to_server(&self.summary.path);
         let to = client.last_zxid().to_string();
         let session = session.to_string();
-        let words =
-            ["rookeeper", "undo", &path, "--to", &to, "--missing-only", "--deleted-by", &session];
-        Ok(words.map(str::to_owned).into())
+        let words = [&path, "--to", &to, "--missing-only", "--deleted-by", &session];
+        Ok(Suggestion::new("rookeeper undo").args(words))
     }
 
     /// Deletes up to `rate` znodes per second, and calls `report` after each batch. Dropping the

@@ -94,6 +94,20 @@ impl ConnectionOptions {
         }
     }
 
+    /// The option that makes a suggested command reach the same servers and paths. Credentials
+    /// are left out, because they are secret.
+    pub(crate) fn to_words(&self) -> [String; 2] {
+        let Some(member) = &self.member else { return ["--server".into(), self.server.clone()] };
+
+        // A relative path with directories would not work beside the file.
+        let has_directories = member.file.components().count() > 1;
+        let file = match std::path::absolute(&member.file) {
+            Ok(absolute) if has_directories => absolute,
+            _ => member.file.clone(),
+        };
+        ["--config".into(), file.display().to_string()]
+    }
+
     pub(crate) fn servers(&self) -> CommandResult<Vec<Server>> {
         let servers = Client::connect(&self.server).servers();
         servers.map_err(|error| CommandError::usage(format!("invalid --server: {error}")))

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use base::{SessionId, Zxid};
-use command::eprint_line;
+use command::{Suggestion, eprint_line};
 use inspect::history::{Cause, Change, Depth, Operation, show_time};
 
 /// Deletes of one session belong together unless it pauses for this long.
@@ -97,11 +97,8 @@ impl UndoHints {
 
     pub(super) fn print(&self, depth: Depth, options: &[String]) {
         let suggest = |purpose: &str, path: &str, zxid: Zxid, flag: Option<&str>| {
-            let zxid = zxid.to_string();
-            let words = [path, "--before", &zxid].into_iter().chain(flag);
-            if let Ok(words) = shlex::try_join(words.chain(options.iter().map(String::as_str))) {
-                eprint_line(&format!("to {purpose}:\n  rookeeper undo {words}"));
-            }
+            let undo = Suggestion::new("rookeeper undo").arg(path).arg("--before").arg(zxid);
+            eprint_line(&format!("to {purpose}:\n  {}", undo.args(flag).args(options)));
         };
 
         let Some(last) = &self.last else { return };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use command::{CommandError, CommandResult, eprint_line};
+use command::{CommandError, CommandResult, Suggestion, eprint_line};
 use ops::{close_session, is_connection_error};
 use rookeeper_client::{
     Client, EnsembleConfig, ErrorCode, Member, ReadError, ReconfigError, SetError, State, Zxid,
@@ -70,6 +70,11 @@ impl Admin {
 
     pub(super) async fn close(&self) {
         close_session(&self.client).await;
+    }
+
+    /// A `rookeeper cluster` command for the same ensemble.
+    pub(super) fn suggest(&self, verb: &str, operand: impl std::fmt::Display) -> Suggestion {
+        Suggestion::new("rookeeper cluster").arg(verb).arg(operand).args(self.connection.to_words())
     }
 
     /// The time limit of one request.

@@ -80,7 +80,8 @@ impl<'a> Change<'a> {
             return Err(CommandError::new(format!(
                 "server {id} is already a member, as {existing}; {}",
                 match is_promotion {
-                    true => format!("to give it the vote, run rookeeper cluster promote {id}"),
+                    true =>
+                        format!("to give it the vote, run {}", self.admin.suggest("promote", id)),
                     false => "remove it first, or change its line with the shell's reconfig".into(),
                 }
             )));
@@ -149,7 +150,7 @@ impl<'a> Change<'a> {
             self.commit_member(&member).await?;
         } else {
             // The leader counts no observer for the new quorum, but it counts a removed one.
-            let resume = format!("to finish, run rookeeper cluster add '{member}'");
+            let resume = format!("to finish, run {}", self.admin.suggest("add", &member));
             self.step(format!("the new quorum needs server {id}, so it must first be a follower"));
             self.step(format!("if this command is interrupted, then {resume}"));
             self.commit(Edit::Leave(id), &format!("remove server {id} as an observer")).await?;

@@ -25,7 +25,7 @@ struct Transfer<'a> {
 
 pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> CommandResult {
     let config = admin.read_config(admin.timeout()).await?;
-    let candidates = candidates(&config, options.id)?;
+    let candidates = candidates(admin, &config, options.id)?;
     let limit = Duration::from_secs(options.wait.into());
     let mut transfer = Transfer { admin, config, limit, steps: Vec::new() };
 
@@ -50,7 +50,7 @@ pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> CommandR
 }
 
 /// Returns the servers from which the next leader is chosen.
-fn candidates(config: &EnsembleConfig, id: Option<i64>) -> CommandResult<Vec<i64>> {
+fn candidates(admin: &Admin, config: &EnsembleConfig, id: Option<i64>) -> CommandResult<Vec<i64>> {
     let has_weight = |id: &i64| config.groups.is_empty() || config.weights.get(id) != Some(&0);
     let Some(id) = id else {
         let all: Vec<i64> = config.voters().map(|voter| voter.id).filter(has_weight).collect();
@@ -63,7 +63,7 @@ fn candidates(config: &EnsembleConfig, id: Option<i64>) -> CommandResult<Vec<i64
     Err(CommandError::new(match config.member(id).map(|member| member.role) {
         None => format!("server {id} is not a member; see rookeeper cluster list"),
         Some(Role::Observer) => {
-            format!("server {id} is an observer; first run rookeeper cluster promote {id}")
+            format!("server {id} is an observer; first run {}", admin.suggest("promote", id))
         }
         Some(Role::Participant) if has_weight(&id) => return Ok(vec![id]),
         Some(Role::Participant) => format!("server {id} has weight 0, so it cannot lead"),

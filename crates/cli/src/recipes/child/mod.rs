@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::future::pending;
 use std::time::Duration;
 
-use command::eprint_line;
+use command::{Suggestion, eprint_line};
 use rookeeper_recipes::Error;
 
 use self::supervisor::{StopPolicy, Supervisor};
@@ -85,7 +85,7 @@ impl ChildExit {
 
 impl ChildCommand {
     /// Checks that a command is given. `words` is the start of the usage hint in the error.
-    pub(super) fn check(&self, words: &str) -> Result<(), String> {
+    pub(super) fn check(&self, words: &Suggestion) -> Result<(), String> {
         match self.command.is_empty() {
             true => Err(format!("nothing to run: {words} -- COMMAND")),
             false => self.check_options(),

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use command::Suggestion;
 use ops::space::{
     CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupOutcome, CleanupSummary, Filter, Range,
 };
@@ -101,17 +102,17 @@ impl Selection {
         let age_ms = Range::parse_days(&age).map_err(ApiError::invalid)?;
         let mut filter = Filter { age_ms, ..Filter::default() };
         let mut command =
-            quote(&["rookeeper", "find", path, "--server", servers, "--mtime", &age])?;
+            Suggestion::new("rookeeper find").args([path, "--server", servers, "--mtime", &age]);
 
         if arguments.flag("onlyChildren") {
             filter.depth.below = Some(2);
-            command += " --maxdepth 1";
+            command = command.args(["--maxdepth", "1"]);
         }
 
         if arguments.flag("isEmpty") {
             filter.data_bytes = Range::ZERO;
             filter.children = Range::ZERO;
-            command += " --empty";
+            command = command.arg("--empty");
         }
 
         if arguments.has("name") {
@@ -124,11 +125,15 @@ impl Selection {
             }
 
             // Without the equals sign, a name that starts with a dash would be an option.
-            command += &format!(" --name={}", quote(&[name])?);
+            command = command.arg_with_value("--name", name);
             filter.name = Some(name.to_owned());
         }
 
-        Ok(Selection { path: path.to_owned(), filter, command: command + " --delete" })
+        Ok(Selection {
+            path: path.to_owned(),
+            filter,
+            command: command.arg("--delete").to_string(),
+        })
     }
 
     /// Makes the plan, unless the subtree turns out to have more than `znodes_max` znodes.
@@ -181,9 +186,8 @@ impl Api {
         let builder = self.connect_as(tab, &self.ensemble.servers);
         let (cleanup, client) = self.space.plan.get(tab, arguments.number("plan")?, &builder)?;
 
-        let words = cleanup.undo_words(&client).await?;
-        let words = words.iter().map(String::as_str).chain(undo_options(&self.ensemble));
-        Ok(json!({ "undo": quote(&Vec::from_iter(words))? }))
+        let undo = cleanup.suggest_undo(&client).await?.args(undo_options(&self.ensemble));
+        Ok(json!({ "undo": undo.to_string() }))
     }
 
     pub(super) fn start_cleanup(&self, tab: &str, arguments: &Arguments) -> Reply {
@@ -235,11 +239,6 @@ fn undo_options(ensemble: &Ensemble) -> [&str; 2] {
         return ["--server", Chroot::strip(&ensemble.servers)];
     }
     ["--config", "zoo.cfg"]
-}
-
-/// Joins words for a POSIX shell.
-fn quote(words: &[&str]) -> Result<String, ApiError> {
-    shlex::try_join(words.iter().copied()).map_err(|error| ApiError::invalid(error.to_string()))
 }
 
 #[cfg(test)]
