@@ -9,7 +9,7 @@ use std::path::PathBuf;
 /// A suffix of `srvr`. Each fills a part of a [`MemberReport`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Why the server does not serve, or may refuse clients.
+    /// Why the server does not serve, or may refuse clients, and what it knows of its peers.
     Cause,
     /// What the trees and the voters of the members are compared by (C-143).
     Digest,
@@ -56,6 +56,12 @@ pub struct MemberReport {
     pub lost: Option<String>,
     /// What an operator should know, although the server is healthy.
     pub note: Option<String>,
+    /// The leader that it follows.
+    pub leader: Option<i64>,
+    /// The followers that are in sync with it.
+    pub followers: BTreeSet<i64>,
+    /// The observers that are in sync with it.
+    pub observers: BTreeSet<i64>,
     /// The voters in its configuration.
     pub voters: Option<BTreeSet<i64>>,
     /// The committed id of its ensemble.
@@ -94,7 +100,9 @@ impl MemberReport {
     #[must_use]
     pub fn parse(reply: &str) -> MemberReport {
         let text = |key| field(reply, key).map(str::to_owned);
-        let ids = |key| field(reply, key)?.split(',').map(|id| id.parse().ok()).collect();
+        let ids = |key| -> Option<BTreeSet<i64>> {
+            field(reply, key)?.split(',').map(|id| id.parse().ok()).collect()
+        };
         let digest = field(reply, "Digest").and_then(|it| it.split_once(" at "));
 
         MemberReport {
@@ -104,6 +112,9 @@ impl MemberReport {
             warning: text("Warning"),
             lost: text("Lost"),
             note: text("Note"),
+            leader: number(reply, "Leader"),
+            followers: ids("Followers").unwrap_or_default(),
+            observers: ids("Observers").unwrap_or_default(),
             voters: ids("Voters"),
             ensemble_id: text("Ensemble id"),
             depends_on_charset: field(reply, "Path charset").is_some(),
@@ -125,8 +136,11 @@ impl Display for MemberReport {
         write_line(f, "Warning", self.warning.as_ref())?;
         write_line(f, "Lost", self.lost.as_ref())?;
         write_line(f, "Note", self.note.as_ref())?;
+        write_line(f, "Leader", self.leader)?;
+        write_line(f, "Followers", join_ids(&self.followers))?;
+        write_line(f, "Observers", join_ids(&self.observers))?;
 
-        write_line(f, "Voters", self.voters.as_ref().map(join_ids))?;
+        write_line(f, "Voters", self.voters.as_ref().and_then(join_ids))?;
         write_line(f, "Ensemble id", self.ensemble_id.as_ref())?;
         write_line(f, "Path charset", self.depends_on_charset.then_some("UTF-8"))?;
         write_line(f, "Digest", self.digest.map(|(zxid, it)| format!("{it:#x} at {zxid:#x}")))?;
@@ -156,8 +170,8 @@ fn write_line(f: &mut fmt::Formatter<'_>, key: &str, value: Option<impl Display>
     value.map_or(Ok(()), |value| writeln!(f, "{key}: {value}"))
 }
 
-fn join_ids(ids: &BTreeSet<i64>) -> String {
-    Vec::from_iter(ids.iter().map(i64::to_string)).join(",")
+fn join_ids(ids: &BTreeSet<i64>) -> Option<String> {
+    ids.iter().map(i64::to_string).reduce(|all, id| format!("{all},{id}"))
 }
 
 fn number<T: std::str::FromStr>(reply: &str, key: &str) -> Option<T> {

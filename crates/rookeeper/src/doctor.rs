@@ -24,6 +24,11 @@ use crate::serve::{configure, configure_existing};
 
 pub(crate) use self::arguments::Arguments;
 
+/// The results that scripts can see change, whatever the settings are.
+const CORRECTIONS: &str = "after 0.2.0, `status` is degraded by an unanswered question or a known \
+    loss, routine replaced.* copies are purged, `find --delete` refuses the znodes of known \
+    applications, and `lock` dies of its job's SIGINT; see docs/reference/upgrade-notes.md";
+
 pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
     if let Some(exit_code) = image::restart_with_server_flags() {
         return Ok(exit_code);
@@ -57,7 +62,7 @@ fn check(request: &Request) -> CommandResult<ExitCode> {
             escape_field(&config.dirs.data_dir.to_string_lossy())
         );
     }
-    print_upgrade_notes(request, &config);
+    print_upgrade_notes(request, &config)?;
     print_platform_gaps();
 
     // The environment of a Java server may be readable only for root. For all that follows, root's
@@ -75,11 +80,15 @@ fn check(request: &Request) -> CommandResult<ExitCode> {
         return Ok(ExitCode::from(error.exit_code));
     }
 
-    Ok(check_start(request, &config, java))
+    check_start(request, &config, java)
 }
 
 /// Prints the sections that depend on the permissions of the server's user, and the verdict.
-fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaComparison>) -> ExitCode {
+fn check_start(
+    request: &Request,
+    config: &ServerConfig,
+    java: Option<JavaComparison>,
+) -> CommandResult<ExitCode> {
     let security = SecurityReport::collect(config);
     if !security.lines.is_empty() {
         outln!("\nsecurity");
@@ -93,10 +102,10 @@ fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaCompar
         Err(error) => {
             outln!("{heading}\n  refused: {error}");
             outln!("\nRookeeper would not start. Nothing was changed.");
-            return ExitCode::from(error.exit_code());
+            return Ok(ExitCode::from(error.exit_code()));
         }
     };
-    let ensemble = members::print_members(config, &report);
+    let ensemble = members::check_members(config, &mut report)?;
 
     let is_migration = request.shows_all
         || java.is_some()
@@ -108,8 +117,15 @@ fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaCompar
     }
 
     let java = java.unwrap_or_default();
-    java_server::check_charset(&request.words, java.charset, is_migration, &mut report);
-    report.problems.extend(members::find_low_memory(config, &report));
+    let mut unchecked = [security.unchecked, ensemble.unchecked].concat();
+    unchecked.extend(java.gaps.iter().map(|gap| format!("settings of the Java server: {gap}")));
+    java_server::check_charset(
+        &request.words,
+        java.charset,
+        is_migration,
+        &mut report,
+        &mut unchecked,
+    );
     report.notes.extend(find_unreadable_locks(config));
     outln!("{heading}");
     print_data_report(&report);
@@ -123,12 +139,19 @@ fn check_start(request: &Request, config: &ServerConfig, java: Option<JavaCompar
         (!has_valid_limits, ", but not use this limits file"),
     ];
     let reservation = reservations.into_iter().find_map(|(applies, text)| applies.then_some(text));
+    print_verdict(config, reservation, &unchecked);
+    Ok(if reservation.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+fn print_verdict(config: &ServerConfig, reservation: Option<&str>, unchecked: &[String]) {
     let user = if is_root_in_foreign_directory(config) { " as root" } else { "" };
-    outln!(
-        "\nRookeeper would start{user}{}. Nothing was changed.",
-        reservation.unwrap_or_default()
-    );
-    if reservation.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+    let doubt = if unchecked.is_empty() { "" } else { ", but not everything was checked" };
+    outln!("\nRookeeper would start{user}{}. Nothing was changed.", reservation.unwrap_or(doubt));
+
+    if !unchecked.is_empty() {
+        outln!("\nnot checked");
+        unchecked.iter().for_each(|point| outln!("  ? {}", escape_field(point)));
+    }
 }
 
 /// True if the checks had root's permissions, and so say nothing about the directory's owner.
@@ -156,17 +179,14 @@ fn find_unreadable_locks(config: &ServerConfig) -> Vec<String> {
 }
 
 /// Names the settings whose effect has changed, if an earlier release may have run here.
-fn print_upgrade_notes(request: &Request, config: &ServerConfig) {
-    let mut notes = config.upgrade_notes.clone();
-    notes.extend(cli::ensemble::limits::place(config).upgrade_note());
-    if notes.is_empty() {
-        return;
-    }
-
+fn print_upgrade_notes(request: &Request, config: &ServerConfig) -> CommandResult {
     let has_run = EarlierServer::find(config) == Some(EarlierServer::Rookeeper);
-    if request.shows_all || (has_run && !members::is_up_to_date(config)) {
-        notes.iter().for_each(|note| outln!("  ! {note}"));
+    if request.shows_all || (has_run && !members::is_up_to_date(config)?) {
+        let of_limits = cli::ensemble::limits::place(config).upgrade_note();
+        config.upgrade_notes.iter().chain(&of_limits).for_each(|note| outln!("  ! {note}"));
+        outln!("  - {CORRECTIONS}");
     }
+    Ok(())
 }
 
 fn print_configuration(config: &ServerConfig) {

@@ -5,8 +5,9 @@ const { createServer } = require("node:net");
 const { commandLine, runScenarios } = require("./harness.js");
 
 const digests = ["0xa", "0xa", "0xa"];
+let answersCause = true;
 
-/** Answers `srvr`, `srvrdigest` and `conf` as a member does. @param {number} index @param {number[]} ports */
+/** Answers `srvr`, its suffixes and `conf` as a member does. @param {number} index @param {number[]} ports */
 function startMember(index, ports) {
   const srvr = `Zookeeper version: 3.9.5-rookeeper.0.1.1\nZxid: 0x7\nMode: ${index === 2 ? "leader" : "follower"}\n`;
   const server = createServer((socket) => {
@@ -15,6 +16,7 @@ function startMember(index, ports) {
       const lines = ports.map((port, n) => `server.${n + 1}=127.0.0.1:${n + 1}:${n + 4};127.0.0.1:${port}\n`);
       const replies = {
         srvr,
+        srvrcause: answersCause ? srvr : "",
         srvrdigest: `${srvr}Digest: ${digests[index]} at 0x7\nDigest mismatches: 0\n`,
         conf: `serverId=${index + 1}\n${lines.join("")}`,
       };
@@ -28,6 +30,10 @@ const scenarios = {
   async "a member with another tree is reported"({ tab }) {
     await tab.go("/cluster");
     await tab.see(".summary", /healthy.*3 of 3/);
+    answersCause = false;
+    await tab.see(".summary", /degraded.*3 of 3/);
+    await tab.see(".notice.warn", /Not checked: Server 1: whether it refuses writes/);
+    answersCause = true;
     digests[0] = "0xb";
     await tab.see(".summary", /diverged.*3 of 3/);
     await tab.see(".notice.bad", /Server 1: its tree differs from that of server 3 \(leader\).*0xb, not 0xa/);

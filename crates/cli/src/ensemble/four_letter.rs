@@ -98,8 +98,9 @@ impl FourLetterWord {
                 }
                 Err(error) => {
                     eprint_line(&format!("rookeeper: {server}: {error}"));
-                    let is_unreachable = matches!(error, WordError::Unreachable(_));
-                    let code = if is_unreachable { CommandError::UNAVAILABLE } else { 1 };
+                    let has_answered =
+                        matches!(error, WordError::NotServing | WordError::NotAllowed);
+                    let code = if has_answered { 1 } else { CommandError::UNAVAILABLE };
                     exit_code = exit_code.max(code);
                 }
             }

@@ -47,7 +47,8 @@ const CHART_REMEDIES: [(&[&str], &str); 6] = [
 ///
 /// One address is enough, because the other members are read from the ensemble's configuration.
 /// The exit code is 0 if every member serves, 1 if there is a quorum but a member does not
-/// serve or has another tree, 3 if no member serves, and 125 if no server responds.
+/// serve, has another tree or could not be checked, 3 if no member serves, and 125 if no server
+/// responds.
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |arg| arg.help("Seconds to wait for each server [default: 3]")))]
 #[command(after_help = "Example:\n  rookeeper status --server zoo1:2181")]
@@ -138,6 +139,16 @@ fn fit_to_chart(problem: &str) -> String {
     text
 }
 
+fn describe_problems(row: &Row) -> Vec<String> {
+    let prefix = match row.witness {
+        Some(witness) => format!("server {witness} reports its role; the rest is not checked: "),
+        None if row.is_unasked() => "not checked: ".to_owned(),
+        None => String::new(),
+    };
+    let unchecked = row.unchecked.iter().map(|point| format!("not checked: {point}"));
+    row.problems().map(|problem| format!("{prefix}{problem}")).chain(unchecked).collect()
+}
+
 /// Formats the table, the problem of each member, and the summary.
 fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     let paint = |color: Color, text: &str| command::paint(color, text, &io::stdout());
@@ -155,10 +166,10 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
 
     text.extend(rows.iter().filter_map(describe_history));
     for row in rows {
-        for error in row.problems() {
+        for error in describe_problems(row) {
             let [id, address, ..] = cells(row);
             let name = if row.address.is_some() { address } else { format!("server {id}") };
-            let error = if is_in_chart() { fit_to_chart(error) } else { error.clone() };
+            let error = if is_in_chart() { fit_to_chart(&error) } else { error };
             text += &format!("{name}: {error}\n");
         }
     }
@@ -181,7 +192,11 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
         _ => Color::Red,
     };
     let serving = rows.iter().filter(|row| row.srvr.mode.is_serving()).count();
-    text + &format!("{}: {serving} of {} serving\n", paint(color, health), rows.len())
+    text += &format!("{}: {serving} of {} serving", paint(color, health), rows.len());
+    match rows.iter().filter(|row| row.is_unasked() || !row.unchecked.is_empty()).count() {
+        0 => text + "\n",
+        count => text + &format!(", {count} not fully checked\n"),
+    }
 }
 
 #[cfg(test)]

@@ -105,7 +105,8 @@ impl Cluster {
         let due = self.divergences.borrow().1;
         if Instant::now() >= due {
             let found = self.inspector.find_divergences(&rows, Probe::AfterMismatch).await;
-            self.divergences.replace((found, Instant::now() + COMPARISON_INTERVAL));
+            let interval = if found.is_complete() { COMPARISON_INTERVAL } else { Duration::ZERO };
+            self.divergences.replace((found, Instant::now() + interval));
         }
         self.divergences.borrow().0.mark(&mut rows);
         rows

@@ -101,7 +101,10 @@ function describeMembers({ members }) {
   const problems = members.map((it) => it.error && h("p", { class: "hint" }, about(it, it.error)));
   const divergences = members.map((it) => it.divergence && notice(about(it, it.divergence), "bad"));
   const warnings = members.map((it) => it.warning && notice(about(it, it.warning), "warn"));
-  return [table(headings, rows), ...divergences, ...warnings, ...problems];
+  const unchecked = members.flatMap((it) =>
+    it.unchecked.map((point) => notice(`${t("Not checked")}: ${about(it, point)}`, "warn")),
+  );
+  return [table(headings, rows), ...divergences, ...warnings, ...unchecked, ...problems];
 }
 
 /** @param {typeof monitor.events} events */

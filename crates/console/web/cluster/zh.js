@@ -13,6 +13,7 @@ export default {
   "standalone": "单机",
   "not serving": "未提供服务",
   "down": "宕机",
+  "Not checked": "未检查",
   "unknown": "未知",
   "Server {id}": "服务器 {id}",
   "{name} has diverged": "{name} 的数据不一致",

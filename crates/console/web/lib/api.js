@@ -26,6 +26,7 @@ import { ensembleName } from "./session.js";
  * @property {string | null} error
  * @property {string | null} divergence
  * @property {string | null} warning
+ * @property {string[]} unchecked
  * @property {number | null} lag
  * @property {number | null} latencyAvgMs
  * @property {number | null} latencyMaxMs

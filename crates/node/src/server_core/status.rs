@@ -115,6 +115,12 @@ impl ServerCore {
         })
     }
 
+    /// The synchronized followers; none unless this server is a leader.
+    pub fn synced_followers(&self) -> impl Iterator<Item = ServerId> + '_ {
+        let learners = self.replication.member().into_iter().flat_map(|it| it.peer.learners());
+        learners.filter(|it| it.is_synced && !it.is_observer).map(|it| it.server)
+    }
+
     /// The synchronized observers; none unless this server is a leader or an observer master.
     pub fn synced_observers(&self) -> impl Iterator<Item = ServerId> + '_ {
         let learners = self.replication.member().into_iter().flat_map(|it| it.peer.learners());

@@ -3,6 +3,8 @@
 //! A server's id and the member list come from `conf`. If `conf` is not allowed, they come from a
 //! short session: the top byte of its id is the server's id, and `/zookeeper/config` has the members.
 
+use std::cell::Cell;
+
 use futures_util::future::join_all;
 use rookeeper_client::{Client, Member, Server};
 
@@ -16,6 +18,13 @@ pub struct Members {
 }
 
 impl Members {
+    /// One server, without its ensemble.
+    #[must_use]
+    pub fn single(server: Server) -> Members {
+        let target = Target { id: None, server: Some(server), origin: Origin::Named.into() };
+        Members { targets: vec![target], is_complete: false }
+    }
+
     /// True if a server has this id.
     pub fn contains(&self, id: i64) -> bool {
         self.targets.iter().any(|target| target.id == Some(id))
@@ -39,7 +48,18 @@ pub(super) struct Target {
     pub(super) id: Option<i64>,
     /// None if the member's client port could not be found.
     pub(super) server: Option<Server>,
-    pub(super) is_guess: bool,
+    pub(super) origin: Cell<Origin>,
+}
+
+/// Where the address of a target comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// The user or the configuration has named it.
+    Named,
+    /// It is a guess, so it may be that of another server, or of none.
+    Guess,
+    /// It is a guess, at which the member has named its id.
+    Confirmed,
 }
 
 impl Inspector {
@@ -60,8 +80,17 @@ impl Inspector {
         for (seed, identity) in &seeds {
             let id = identity.as_ref().map(|it| it.id).filter(|_| source.is_some());
             let is_listed = id.is_some() && targets.iter().any(|target| target.id == id);
-            if !is_listed && !self.has_address(&targets, seed).await {
-                targets.push(Target { id, server: Some(seed.clone()), is_guess: false });
+            if is_listed {
+                continue;
+            }
+            match self.find_target(&targets, seed).await {
+                // A guess needs no proof once the user has named that address too.
+                Some(target) => target.origin.set(Origin::Named),
+                None => targets.push(Target {
+                    id,
+                    server: Some(seed.clone()),
+                    origin: Origin::Named.into(),
+                }),
             }
         }
         Members { targets, is_complete: source.is_some() }
@@ -80,7 +109,7 @@ impl Inspector {
             let needs_guess = member.id != id
                 && member.client_address().or(member.secure_client_address()).is_none();
             if is_down && needs_guess && host(member) == own_host {
-                return Target { id: Some(member.id), server: None, is_guess: true };
+                return Target { id: Some(member.id), server: None, origin: Origin::Guess.into() };
             }
             self.locate(member, &seeds, (own, &identity)).await
         };
@@ -106,22 +135,26 @@ impl Inspector {
         let secure = member.secure_client_address().filter(|_| !is_plain);
         let listed = secure.or(member.client_address().filter(|_| is_plain || is_unified));
         if let Some(server) = seed.map(|(seed, _)| seed.clone()).or(listed) {
-            return Target { id, server: Some(server), is_guess: false };
+            return Target { id, server: Some(server), origin: Origin::Named.into() };
         }
 
         // If the line has only a secure port, a silent guess does not show that the member is down.
         let is_secure_only = is_plain && member.secure_client_address().is_some();
-        let mut server = known.and_then(|known| guess_client(member, known, source.port));
-        if let Some(guess) = &server
-            && self.identify(guess).await.map_or(is_secure_only, |found| found.id != member.id)
-        {
-            server = None;
-        }
-        Target { id, server, is_guess: true }
+        let guess = known.and_then(|known| guess_client(member, known, source.port));
+        let found = match &guess {
+            Some(guess) => self.find_id(guess).await,
+            None => None,
+        };
+        let (server, origin) = match found {
+            Some(found) if found == member.id => (guess, Origin::Confirmed),
+            None if !is_secure_only => (guess, Origin::Guess),
+            _ => (None, Origin::Guess),
+        };
+        Target { id, server, origin: origin.into() }
     }
 
-    /// True if a target has the address of `seed`, under any name.
-    async fn has_address(&self, targets: &[Target], seed: &Server) -> bool {
+    /// The target that has the address of `seed`, under any name.
+    async fn find_target<'t>(&self, targets: &'t [Target], seed: &Server) -> Option<&'t Target> {
         let resolve = async |server: &Server| {
             let lookup =
                 tokio::net::lookup_host((base::resolvable_host(&server.host), server.port));
@@ -129,14 +162,20 @@ impl Inspector {
             found.into_iter().flatten().flatten().collect::<Vec<_>>()
         };
 
-        let servers = targets.iter().filter_map(|target| target.server.as_ref());
-        for server in servers.filter(|server| server.port == seed.port) {
+        for target in targets {
+            let Some(server) = target.server.as_ref().filter(|it| it.port == seed.port) else {
+                continue;
+            };
             let (ours, theirs) = tokio::join!(resolve(seed), resolve(server));
             if server == seed || ours.iter().any(|address| theirs.contains(address)) {
-                return true;
+                return Some(target);
             }
         }
-        false
+        None
+    }
+
+    pub(super) async fn find_id(&self, server: &Server) -> Option<i64> {
+        self.identify(server).await.map(|identity| identity.id)
     }
 
     async fn identify(&self, server: &Server) -> Option<Identity> {
@@ -146,7 +185,7 @@ impl Inspector {
                 Some(Identity { id: id.parse().ok()?, members: parse(&conf) })
             }
             Err(WordError::NotAllowed) => self.identify_by_session(server).await,
-            Err(WordError::NotServing | WordError::Unreachable(_)) => None,
+            Err(_) => None,
         }
     }
 

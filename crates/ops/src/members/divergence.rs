@@ -14,6 +14,7 @@ use futures_util::future::join_all;
 use inspect::member_report::{MemberReport, Question, hex};
 use rookeeper_client::{Client, Server};
 
+use super::health::describe_unanswered;
 use super::votes::{Voters, check_vote};
 use super::{Answer, Inspector, Mode, Row, Srvr, WordError};
 
@@ -32,6 +33,12 @@ pub enum Probe {
 const RESYNC: &str = "stop the member whose tree you do not want, run \
                       `rookeeper recover resync zoo.cfg` there, and start it";
 
+const ONE_APART: &str = "its znode count differs by one, and no session could read whether \
+                         /zookeeper/config explains that";
+
+/// The first release of ZooKeeper with the word `hash`, and a count of digest mismatches.
+const WITH_DIGESTS: [u32; 3] = [3, 6, 0];
+
 const STANDALONE: &str = "it runs standalone, with data of its own; to make it a member, restart \
                           it with the ensemble's server.N lines";
 
@@ -45,6 +52,8 @@ struct Comparison {
     warning: Option<String>,
     /// True if digests show that the trees are equal.
     is_equal: bool,
+    /// Why a query for the comparison has failed.
+    failure: Option<String>,
 }
 
 impl Divergences {
@@ -56,11 +65,18 @@ impl Divergences {
     pub fn mark(&self, rows: &mut [Row]) {
         let has_members = rows.iter().any(|row| row.srvr.mode.is_member());
         for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
-            let Comparison { divergence, warning, .. } = self.of(row);
+            let Comparison { divergence, warning, failure, .. } = self.of(row);
             let is_apart = has_members && row.srvr.mode == Mode::Standalone;
+            row.unchecked.extend(failure.map(|it| describe_unanswered("its tree", &it)));
             row.divergence = divergence;
             row.warning = warning.or(is_apart.then(|| STANDALONE.into())).or(row.warning.take());
         }
+    }
+
+    /// True if every query was answered.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.0.values().all(|it| it.failure.is_none())
     }
 
     /// True if digests show that the member has the leader's tree.
@@ -84,6 +100,8 @@ struct Sample {
     /// True if a Java server may have another digest of the same tree (C-222).
     depends_on_charset: bool,
     ensemble_id: Option<String>,
+    /// Why a query for this sample, or for an earlier one, has failed.
+    failure: Option<String>,
 }
 
 impl Sample {
@@ -96,7 +114,19 @@ impl Sample {
             history: BTreeMap::new(),
             voters: report.voters,
             depends_on_charset: report.depends_on_charset,
+            failure: None,
         }
+    }
+
+    /// Unwraps the reply to a word. A server that does not know or allow the word has answered.
+    fn accept<T>(&mut self, reply: Result<T, WordError>, knows_word: bool) -> Option<T> {
+        match reply {
+            Ok(reply) => return Some(reply),
+            Err(WordError::NotAllowed) => {}
+            Err(WordError::Unanswered(_)) if !knows_word => {}
+            Err(error) => self.failure = Some(error.to_string()),
+        }
+        None
     }
 
     fn has_digest_of(&self, reference: &Sample) -> bool {
@@ -204,19 +234,18 @@ impl Inspector {
             samples = self.sample_again(&members, &samples, &mut found).await;
         }
 
-        let is_open =
-            |n: &usize| found[*n].is_none() && samples[*n].needs_probe(&samples[0], probe);
-        let probes = (1..members.len()).filter(is_open).map(|n| self.probe(members[n].1));
-        if !join_all(probes).await.is_empty() {
-            samples = self.sample_again(&members, &samples, &mut found).await;
-        }
+        samples = self.probe_all(&members, samples, &mut found, probe).await;
 
         for n in 1..members.len() {
-            let pair = [0, n].map(|it| (members[it].1, &first[it]));
-            let is_count = found[n].is_some() && found[n] == first[n].other_count(&first[0]);
-            if is_count && self.differ_by_config_node(pair).await {
-                found[n] = None;
+            if found[n].is_none() || found[n] != first[n].other_count(&first[0]) {
+                continue;
             }
+            match self.differ_by_config_node([0, n].map(|it| (members[it].1, &first[it]))).await {
+                Some(false) => continue,
+                Some(true) => {}
+                None => samples[n].failure = Some(ONE_APART.into()),
+            }
+            found[n] = None;
         }
 
         let role = &reference.srvr.mode;
@@ -227,13 +256,48 @@ impl Inspector {
             divergence: found[n].as_ref().map(describe),
             warning: voters.and_then(|it| check_vote(members[n].0, samples[n].voters.as_ref(), it)),
             is_equal: found[n].is_none() && is_equal(n, &first, &samples),
+            failure: samples[n].failure.clone(),
         };
-        Divergences((1..members.len()).map(|n| (members[n].1.to_string(), compare(n))).collect())
+
+        let of_reference =
+            Comparison { failure: samples[0].failure.clone(), ..Comparison::default() };
+        let others = (1..members.len()).map(|n| (members[n].1.to_string(), compare(n)));
+        Divergences(others.chain([(address.to_string(), of_reference)]).collect())
+    }
+
+    /// Makes the members that are still in doubt compare digests, and returns the newest samples.
+    async fn probe_all(
+        &self,
+        members: &[(&Row, &Server)],
+        samples: Vec<Sample>,
+        found: &mut [Option<String>],
+        probe: Probe,
+    ) -> Vec<Sample> {
+        let is_open =
+            |n: &usize| found[*n].is_none() && samples[*n].needs_probe(&samples[0], probe);
+        let open: Vec<usize> = (1..members.len()).filter(is_open).collect();
+        if open.is_empty() {
+            return samples;
+        }
+
+        let sessions = join_all(open.iter().map(|n| self.probe(members[*n].1))).await;
+        let mut now = self.sample_again(members, &samples, found).await;
+        for (n, has_session) in open.into_iter().zip(sessions) {
+            if !has_session && found[n].is_none() && !is_equal(n, &samples, &now) {
+                now[n].failure = Some("it has granted no session".into());
+            }
+        }
+        now
     }
 
     /// True if `/zookeeper/config` accounts for two znode counts. Data from ZooKeeper 3.4 lacks it,
-    /// and each later server adds it at another time.
-    async fn differ_by_config_node(&self, pair: [(&Server, &Sample); 2]) -> bool {
+    /// and each later server adds it at another time. `None` if a server does not tell.
+    async fn differ_by_config_node(&self, pair: [(&Server, &Sample); 2]) -> Option<bool> {
+        let [one, other] = pair.map(|(_, sample)| sample.znodes);
+        if one?.1.abs_diff(other?.1) != 1 {
+            return Some(false);
+        }
+
         let has_config =
             async |it: &Client| it.exists("/zookeeper/config").await.map(|it| it.is_some());
         let count_others = async |(server, sample): (&Server, &Sample)| {
@@ -242,7 +306,7 @@ impl Inspector {
             sample.znodes?.1.checked_sub(found.ok()?.ok()?.ok()?.into())
         };
         let (one, other) = tokio::join!(count_others(pair[0]), count_others(pair[1]));
-        one.is_some() && one == other
+        Some(one? == other?)
     }
 
     /// Takes new samples, and adds what they prove together with those from `before` to `found`.
@@ -252,7 +316,11 @@ impl Inspector {
         before: &[Sample],
         found: &mut [Option<String>],
     ) -> Vec<Sample> {
-        let now = self.sample_all(members).await;
+        let mut now = self.sample_all(members).await;
+        for (now, before) in now.iter_mut().zip(before) {
+            now.failure = now.failure.take().or_else(|| before.failure.clone());
+        }
+
         for (n, found) in found.iter_mut().enumerate().filter(|(_, found)| found.is_none()) {
             *found = evidence(n, before, &now);
         }
@@ -271,18 +339,23 @@ impl Inspector {
                 let (zxid, digest) = line.split_once(": ")?;
                 hex(zxid).zip(digest.parse().ok())
             };
-            for (sample, reply) in samples.iter_mut().zip(replies) {
-                sample.history = reply.unwrap_or_default().lines().filter_map(entry).collect();
+            for ((sample, reply), (row, _)) in samples.iter_mut().zip(replies).zip(members) {
+                if let Some(reply) = sample.accept(reply, row.srvr.is_at_least(WITH_DIGESTS)) {
+                    sample.history = reply.lines().filter_map(entry).collect();
+                }
             }
         }
         samples
     }
 
-    /// A word that fails leaves its part of the sample empty.
+    /// A word that fails leaves its part of the sample empty, and is recorded there.
     async fn sample(&self, row: &Row, server: &Server) -> Sample {
-        let mut sample = self.ask_digest(row, server).await.unwrap_or_default();
+        let mut sample = match self.ask_digest(row, server).await {
+            Ok(sample) => sample,
+            Err(error) => Sample { failure: Some(error.to_string()), ..Sample::default() },
+        };
         if sample.mismatches.is_none() {
-            let mntr = self.mntr(server).await.ok();
+            let mntr = sample.accept(self.mntr(server).await, row.srvr.is_at_least(WITH_DIGESTS));
             sample.mismatches = mntr.and_then(|it| it.get("zk_digest_mismatches_count"));
         }
         sample
@@ -299,10 +372,14 @@ impl Inspector {
         }
     }
 
-    /// Opens and closes a session. If that fails, the next sample shows no change.
-    async fn probe(&self, server: &Server) {
-        let sync = async |it: &Client| tokio::time::timeout(self.timeout, it.sync("/")).await;
-        let _ = self.in_session(server, sync).await;
+    /// Opens and closes a session. Returns false if the server grants none.
+    async fn probe(&self, server: &Server) -> bool {
+        let open = async |client: &Client| {
+            // The session itself is the transaction, so the server may refuse this request.
+            let _ = tokio::time::timeout(self.timeout, client.sync("/")).await;
+            client.status().session.is_some()
+        };
+        self.in_session(server, open).await.unwrap_or(false)
     }
 }
 

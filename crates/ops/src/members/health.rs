@@ -7,8 +7,13 @@ use inspect::member_report::{MemberReport, Question};
 use rookeeper_client::Server;
 use serde::Serialize;
 
-use super::discovery::Target;
-use super::{HistoryStart, Inspector, Members, Mode, Srvr, WordError};
+use super::discovery::{Origin, Target};
+use super::{Answer, HistoryStart, Inspector, Members, Mode, Srvr, WordError};
+
+const NOT_ZOOKEEPER: &str = "the response is not ZooKeeper's";
+
+const UNCONFIRMED: &str = "whether the server at this guessed port is that member: it has not \
+    named its id; name all members with --server";
 
 /// The state of one server.
 #[derive(Default, Serialize)]
@@ -31,6 +36,13 @@ pub struct Row {
     pub warning: Option<String>,
     /// What an operator should know, although the server is healthy.
     pub note: Option<String>,
+    /// The questions that it has not answered, although it runs.
+    pub unchecked: Vec<String>,
+    /// Why `srvr` has failed, without advice.
+    #[serde(skip)]
+    pub failure: Option<WordError>,
+    /// The member that has named its role, if the server itself could not be asked.
+    pub witness: Option<i64>,
     /// Its answer to [`Question::Cause`].
     #[serde(skip)]
     pub report: MemberReport,
@@ -44,6 +56,12 @@ impl Row {
     /// What is wrong or notable about the server, with the remedies.
     pub fn problems(&self) -> impl Iterator<Item = &String> {
         [&self.error, &self.divergence, &self.warning, &self.note].into_iter().flatten()
+    }
+
+    /// True if the server may well be up, but could not be asked. `error` has the reason.
+    #[must_use]
+    pub fn is_unasked(&self) -> bool {
+        self.srvr.mode == Mode::Unknown || self.witness.is_some()
     }
 
     fn set_report(&mut self, report: MemberReport) {
@@ -66,27 +84,71 @@ impl Inspector {
     /// Returns the state of each server.
     pub async fn survey(&self, members: &Members) -> Vec<Row> {
         let mut rows = join_all(members.targets.iter().map(|target| self.inspect(target))).await;
+        doubt_guesses(&mut rows, &members.targets);
+        add_reported_roles(&mut rows, &members.targets);
         set_lags(&mut rows);
         rows
     }
 
     async fn inspect(&self, target: &Target) -> Row {
-        let id = target.id;
-        let server = target.server.clone();
-        let address = server.as_ref().map(Server::to_string);
-        let (srvr, error) = match self.query(target).await {
-            Ok(srvr) => (srvr, None),
-            Err((mode, error)) => (Srvr { mode, ..Srvr::default() }, Some(error)),
+        let mut row = Row { id: target.id, server: target.server.clone(), ..Row::default() };
+        let Some(server) = &target.server else {
+            row.error = Some(format!("its client port is unknown; {}", self.address_advice()));
+            return row;
+        };
+        row.address = Some(server.to_string());
+
+        match self.srvr(server).await {
+            Ok(srvr) if srvr.mode != Mode::Unknown => row.srvr = srvr,
+            Ok(_) => {
+                self.set_failure(&mut row, target, WordError::Unanswered(NOT_ZOOKEEPER.into()))
+            }
+            Err(error) => self.set_failure(&mut row, target, error),
+        }
+
+        if target.origin.get() == Origin::Guess && row.srvr.mode.is_serving() {
+            if self.find_id(server).await == target.id {
+                target.origin.set(Origin::Confirmed);
+            } else {
+                row.unchecked.push(UNCONFIRMED.into());
+            }
+        }
+
+        self.ask_causes(&mut row, server).await;
+        row
+    }
+
+    async fn ask_causes(&self, row: &mut Row, server: &Server) {
+        // A server that does not serve names no version.
+        let subject = match row.srvr.mode {
+            Mode::NotServing => "why it does not serve",
+            _ if row.srvr.is_rookeeper() => "whether it refuses writes, or has lost any",
+            _ => return,
         };
 
-        let mut row = Row { id, address, server, srvr, error, ..Row::default() };
-        if (row.srvr.is_rookeeper() || row.srvr.mode == Mode::NotServing)
-            && let Some(server) = &target.server
-            && let Some(report) = self.find_report(server, Question::Cause).await
-        {
-            row.set_report(report);
+        match self.ask(server, Question::Cause).await {
+            Ok(Answer::Report(srvr, _))
+                if row.srvr.mode.is_serving() && !srvr.mode.is_serving() =>
+            {
+                row.unchecked.push(describe_unanswered(subject, &WordError::NotServing));
+            }
+            Ok(Answer::Report(_, report)) => row.set_report(report),
+            Ok(Answer::NotOffered) => {}
+            Err(error) => row.unchecked.push(describe_unanswered(subject, &error)),
         }
-        row
+    }
+
+    fn set_failure(&self, row: &mut Row, target: &Target, error: WordError) {
+        row.srvr.mode = error.mode();
+        row.error = Some(match error {
+            WordError::Unreachable(_) | WordError::Unanswered(_)
+                if target.origin.get() == Origin::Guess =>
+            {
+                format!("{error}; this port is a guess; {}", self.address_advice())
+            }
+            _ => error.to_string(),
+        });
+        row.failure = Some(error);
     }
 
     /// How to reach a member that lists no port for this kind of client.
@@ -97,22 +159,39 @@ impl Inspector {
             None => format!("if it serves only TLS, add the TLS options; otherwise {advice}"),
         }
     }
+}
 
-    async fn query(&self, target: &Target) -> Result<Srvr, (Mode, String)> {
-        let advice = self.address_advice();
-        let unknown = || (Mode::Unknown, format!("its client port is unknown; {advice}"));
-        let server = target.server.as_ref().ok_or_else(unknown)?;
+/// An entry of [`Row::unchecked`].
+pub(super) fn describe_unanswered(subject: &str, cause: &impl std::fmt::Display) -> String {
+    format!("{subject}: {cause}; try again")
+}
 
-        Err(match self.srvr(server).await {
-            Ok(srvr) if srvr.mode != Mode::Unknown => return Ok(srvr),
-            Ok(_) => (Mode::Unknown, "the response is not ZooKeeper's".to_owned()),
-            Err(error @ WordError::NotServing) => (Mode::NotServing, error.to_string()),
-            Err(error @ WordError::NotAllowed) => (Mode::Unknown, error.to_string()),
-            Err(error) if target.is_guess => {
-                (Mode::Down, format!("{error}; this port is a guess; {advice}"))
-            }
-            Err(error) => (Mode::Down, error.to_string()),
-        })
+/// Silence at a guessed port shows that a member is down only if the guess was right for another.
+fn doubt_guesses(rows: &mut [Row], targets: &[Target]) {
+    if targets.iter().any(|target| target.origin.get() == Origin::Confirmed) {
+        return;
+    }
+    for (row, target) in rows.iter_mut().zip(targets) {
+        if target.origin.get() == Origin::Guess && row.srvr.mode == Mode::Down {
+            row.srvr.mode = Mode::Unknown;
+        }
+    }
+}
+
+/// Gives a member that could not be asked the role that another one knows it to have.
+fn add_reported_roles(rows: &mut [Row], targets: &[Target]) {
+    for (index, target) in targets.iter().enumerate() {
+        let reported =
+            rows.iter().find_map(|it| it.id.zip(Mode::reported_by(&it.report, target.id?)));
+        let row = &mut rows[index];
+        let is_in_doubt = row.srvr.mode == Mode::Unknown
+            || row.srvr.mode == Mode::Down && target.origin.get() == Origin::Guess;
+
+        if is_in_doubt && let Some((witness, mode)) = reported {
+            row.srvr.mode = mode;
+            row.witness = Some(witness);
+            row.server = None;
+        }
     }
 }
 
@@ -136,10 +215,15 @@ pub fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
     };
 
     match serving {
-        0 if count(Mode::Down) == rows.len() => ("unreachable", CommandError::UNAVAILABLE),
+        0 if count(Mode::Down) + count(Mode::Unknown) == rows.len() => {
+            ("unreachable", CommandError::UNAVAILABLE)
+        }
         0 => ("unavailable", 3),
         _ if rows.iter().any(|row| row.divergence.is_some()) => ("diverged", 1),
         _ if rows.iter().any(|row| row.warning.is_some()) => ("degraded", 1),
+        _ if rows.iter().any(|row| row.is_unasked() || !row.unchecked.is_empty()) => {
+            ("degraded", 1)
+        }
         _ if serving == rows.len() && has_valid_roles => ("healthy", 0),
         _ => ("degraded", 1),
     }

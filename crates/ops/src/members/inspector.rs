@@ -26,8 +26,12 @@ const NOT_ALLOWED: &str = "is not executed because it is not in the whitelist.";
 /// Why a server gave no result for a four-letter word.
 #[derive(Debug)]
 pub enum WordError {
-    /// The exchange failed, for this reason.
+    /// The server accepts no connection, or is silent.
     Unreachable(String),
+    /// Something listens, but the exchange has failed. That shows nothing about the server.
+    Unanswered(String),
+    /// The port serves only TLS, and this client has none.
+    NeedsTls,
     /// The server is starting or has no quorum.
     NotServing,
     /// The word is not in the whitelist.
@@ -37,10 +41,37 @@ pub enum WordError {
 impl std::fmt::Display for WordError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            WordError::Unreachable(reason) => reason,
+            WordError::Unreachable(reason) | WordError::Unanswered(reason) => reason,
+            WordError::NeedsTls => NEEDS_TLS,
             WordError::NotServing => "the server runs, but is starting or has no quorum",
             WordError::NotAllowed => "the word is not enabled; add it to 4lw.commands.whitelist",
         })
+    }
+}
+
+impl WordError {
+    /// What a failed `srvr` shows about its server.
+    #[must_use]
+    pub fn mode(&self) -> Mode {
+        match self {
+            WordError::Unreachable(_) => Mode::Down,
+            WordError::NotServing => Mode::NotServing,
+            WordError::Unanswered(_) | WordError::NeedsTls | WordError::NotAllowed => Mode::Unknown,
+        }
+    }
+}
+
+impl From<io::Error> for WordError {
+    fn from(error: io::Error) -> WordError {
+        use io::ErrorKind::{BrokenPipe, ConnectionReset, InvalidData, Other, UnexpectedEof};
+
+        // A failed TLS handshake has the last two kinds.
+        match error.kind() {
+            BrokenPipe | ConnectionReset | UnexpectedEof | InvalidData | Other => {
+                WordError::Unanswered(error.to_string())
+            }
+            _ => WordError::Unreachable(error.to_string()),
+        }
     }
 }
 
@@ -94,6 +125,8 @@ impl Inspector {
         let mut srvr = Srvr::parse(&reply);
         if reply.starts_with(NOT_SERVING) {
             srvr.mode = Mode::NotServing;
+        } else if srvr.mode == Mode::Unknown || !reply.ends_with('\n') {
+            return Err(WordError::Unanswered("the response is incomplete".to_owned()));
         } else if !srvr.is_rookeeper() {
             return Ok(Answer::NotOffered);
         }
@@ -158,7 +191,7 @@ impl Inspector {
         let response = tokio::select! {
             response = timeout_at(deadline, exchange) => response,
             true = async { sleep(TLS_PROBE_DELAY).await; needs_tls().await } => {
-                return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
+                return Err(WordError::NeedsTls);
             }
         };
 
@@ -167,16 +200,15 @@ impl Inspector {
             Err(error) => error.kind() == io::ErrorKind::ConnectionReset,
         });
         if was_closed && needs_tls().await {
-            return Err(WordError::Unreachable(NEEDS_TLS.to_owned()));
+            return Err(WordError::NeedsTls);
         }
 
         let seconds = timeout.as_secs();
         let response = response
-            .map_err(|_| WordError::Unreachable(format!("no response within {seconds} s")))?
-            .map_err(|error| WordError::Unreachable(error.to_string()))?;
+            .map_err(|_| WordError::Unreachable(format!("no response within {seconds} s")))??;
         if response.len() as u64 == bytes_max {
             let mebibytes = bytes_max >> 20;
-            return Err(WordError::Unreachable(format!("the response exceeds {mebibytes} MiB")));
+            return Err(WordError::Unanswered(format!("the response exceeds {mebibytes} MiB")));
         }
 
         let text = String::from_utf8_lossy(&response).into_owned();
@@ -184,7 +216,7 @@ impl Inspector {
             NOT_SERVING => Err(WordError::NotServing),
             line if line.get(5..) == Some(NOT_ALLOWED) => Err(WordError::NotAllowed),
             // `hash` has no lines until a digest is logged.
-            _ if text.is_empty() && request != b"hash" => Err(WordError::Unreachable(
+            _ if text.is_empty() && request != b"hash" => Err(WordError::Unanswered(
                 "the connection was closed without a response".to_owned(),
             )),
             _ => Ok(text),

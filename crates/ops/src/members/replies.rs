@@ -1,6 +1,6 @@
 //! Parses the replies to `srvr` and `mntr`.
 
-use inspect::member_report::{field, hex};
+use inspect::member_report::{MemberReport, field, hex};
 use serde::{Serialize, Serializer};
 
 /// The mode that a server reports, or why it reports none.
@@ -20,7 +20,7 @@ pub enum Mode {
     NotServing,
     /// It does not respond.
     Down,
-    /// Its client port was not found, or its reply has no mode.
+    /// It could not be asked, or its reply has no mode.
     #[default]
     Unknown,
 }
@@ -30,6 +30,17 @@ impl Mode {
         let mut known =
             [Mode::Leader, Mode::Follower, Mode::Observer, Mode::Standalone].into_iter();
         known.find(|mode| mode.name() == name).unwrap_or_else(|| Mode::Other(name.to_owned()))
+    }
+
+    /// The role that the author of `report` knows server `id` to have.
+    pub fn reported_by(report: &MemberReport, id: i64) -> Option<Mode> {
+        if report.leader == Some(id) {
+            Some(Mode::Leader)
+        } else if report.followers.contains(&id) {
+            Some(Mode::Follower)
+        } else {
+            report.observers.contains(&id).then_some(Mode::Observer)
+        }
     }
 
     /// The name in tables and in JSON.
@@ -94,6 +105,11 @@ impl Srvr {
     #[must_use]
     pub fn is_3_4(&self) -> bool {
         self.version.as_ref().is_some_and(|it| it.starts_with("3.4."))
+    }
+
+    /// True if it is known to have this release of ZooKeeper, or a later one.
+    pub(super) fn is_at_least(&self, release: [u32; 3]) -> bool {
+        self.version.as_deref().and_then(parse_release) >= Some(release)
     }
 
     pub(super) fn parse(srvr: &str) -> Srvr {

@@ -1,16 +1,7 @@
 //! What `rookeeper doctor` learns from the running members.
 
-use std::time::Duration;
-
-use cli::common::runtime;
-use command::CommandResult;
-use inspect::member_report::Question;
-use ops::ClientSettings;
-use ops::members::{Inspector, Mode, Probe, Row, parse_release};
-use rookeeper_client::Server;
-
-/// How long one server may take for one request.
-const TIMEOUT: Duration = Duration::from_secs(3);
+use command::Suggestion;
+use ops::members::{Divergences, Mode, Row, WordError, parse_release};
 
 const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go back to it, avoid \
     container and TTL znodes and reconfig; a leader refuses them only once it has heard from such \
@@ -18,6 +9,14 @@ const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go bac
 
 const TOO_OLD: &str = "  error: ZooKeeper before 3.4.6 cannot hold an election with Rookeeper; \
     first upgrade every member to 3.4.14, or stop all members and switch them together";
+
+const MAY_BE_TOO_OLD: &str = "whether Rookeeper could join: a member runs ZooKeeper before 3.4.6, \
+    and if the others do too, it never will; first run `rookeeper 4lw srvr --server HOST:PORT` for \
+    each of them";
+
+/// `doctor` has no credentials of a client, and must not present those of the server.
+const ASK: &str = "run `rookeeper doctor` there, or `rookeeper status` with all members in \
+    --server, and for TLS with --trust-store and --key-store";
 
 /// True for a release that takes the protocol version in an election greeting for a server id.
 fn is_before_3_4_6(version: &str) -> bool {
@@ -34,76 +33,66 @@ pub(super) struct EnsembleCheck {
     pub(super) has_errors: bool,
     /// True if a member runs Apache ZooKeeper.
     pub(super) has_java: bool,
-    /// True if no member has answered.
-    pub(super) is_down: bool,
+    /// What could not be checked, each with the reason and a way to check it.
+    pub(super) unchecked: Vec<String>,
 }
 
 impl EnsembleCheck {
-    /// Asks the members in `list`, which is that of the server `id` at the address `own`. Digests
-    /// count if they are enabled, and those of Java only if the tree's digest is portable.
-    ///
-    /// # Errors
-    /// Returns an error if the event loop cannot start.
-    pub(super) fn collect(
-        list: &str,
-        id: i64,
-        own: &Server,
-        (has_digests, is_portable): (bool, bool),
-    ) -> CommandResult<Self> {
-        let (rows, found) = runtime::block_on(async {
-            let mut inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
-            inspector.ignores_java_digests = !is_portable;
-            let mut rows = inspector.survey(&inspector.locate_listed(list, id, own).await).await;
-            let found = inspector.find_divergences(&rows, Probe::UnlessEqual).await;
-            found.mark(&mut rows);
-            Ok((rows, found))
-        })?;
-
+    /// Judges the members for server `id`. `found` shows equal trees only if `has_digests`.
+    pub(super) fn new(rows: &[Row], found: &Divergences, id: i64, has_digests: bool) -> Self {
         let mut check = EnsembleCheck {
             has_java: rows.iter().any(|row| row.srvr.version.is_some() && !row.srvr.is_rookeeper()),
-            is_down: rows.iter().all(|row| matches!(row.srvr.mode, Mode::Down | Mode::Unknown)),
             ..EnsembleCheck::default()
         };
         rows.iter().for_each(|row| check.add_member(row, row.id == Some(id)));
-        check.add_trees(&rows, |row| has_digests && found.is_equal(row));
+        check.add_trees(rows, |row| has_digests && found.is_equal(row));
         if rows.iter().any(|row| row.srvr.is_3_4()) {
             check.lines.push(OLD_MEMBER.into());
         }
-        Ok(check)
+
+        let has_too_old =
+            rows.iter().any(|it| it.srvr.version.as_deref().is_some_and(is_before_3_4_6));
+        if has_too_old && rows.iter().any(|it| it.id != Some(id) && it.srvr.version.is_none()) {
+            check.unchecked.push(MAY_BE_TOO_OLD.into());
+        }
+        check
     }
 
-    /// Asks a running standalone server, and returns its explanation if it is low on memory.
-    #[must_use]
-    pub(super) fn find_low_memory(server: &Server) -> Option<String> {
-        let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
-        runtime::block_on(async { Ok(inspector.find_report(server, Question::Cause).await) })
-            .ok()??
-            .low_memory
-    }
+    fn add_silent_member(&mut self, row: &Row, name: &str, is_own: bool) {
+        let cause = match &row.failure {
+            Some(WordError::NeedsTls) => "it serves only TLS".to_owned(),
+            Some(failure) => failure.to_string(),
+            None => "it has no known plaintext port".to_owned(),
+        };
+        let mode = row.srvr.mode.name();
+        self.lines.push(match row.witness {
+            Some(witness) => format!("{name}: {mode}, as server {witness} reports"),
+            None => format!("- {name}: {mode}: {cause}"),
+        });
 
-    /// Asks a running server for its version.
-    #[must_use]
-    pub(super) fn find_version(server: &Server) -> Option<String> {
-        let inspector = Inspector::new(&ClientSettings::default(), TIMEOUT);
-        runtime::block_on(async { Ok(inspector.srvr(server).await.ok()) }).ok()??.version
+        // The files of a stopped server tell all about it.
+        if !(is_own && row.srvr.mode == Mode::Down) {
+            self.unchecked.push(format!("the release, state and tree of {name}: {cause}; {ASK}"));
+        }
     }
 
     fn add_member(&mut self, row: &Row, is_own: bool) {
-        let id = row.id.unwrap_or_default();
         let mode = &row.srvr.mode;
-        let Some(address) = &row.address else {
-            return self
-                .lines
-                .push(format!("! server {id}: not checked; its client port is unknown"));
-        };
-        if matches!(mode, Mode::Down | Mode::Unknown) {
-            // The rest is advice on an option of `status`.
-            let cause = row.error.as_ref().and_then(|it| it.split("; ").next()).unwrap_or_default();
-            return self.lines.push(format!("! server {id} at {address}: not checked: {cause}"));
+        let place = row.address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default();
+        let name = format!("server {}{place}", row.id.unwrap_or_default());
+        if row.is_unasked() || *mode == Mode::Down {
+            return self.add_silent_member(row, &name, is_own);
         }
+
+        self.unchecked.extend(row.unchecked.iter().map(|point| format!("{name}: {point}")));
+        if *mode == Mode::NotServing && !is_own {
+            self.unchecked
+                .push(format!("the release and tree of {name}; try again once it serves"));
+        }
+
         let version = row.srvr.version.as_ref().and_then(|it| it.split(',').next());
         let version = version.map(|it| format!(", version {it}")).unwrap_or_default();
-        self.lines.push(format!("server {id} at {address}: {}{version}", mode.name()));
+        self.lines.push(format!("{name}: {}{version}", mode.name()));
         let is_error = row.divergence.is_some()
             || row.report.low_memory.is_some()
             || is_own && row.report.obstacle.is_some();
@@ -120,23 +109,38 @@ impl EnsembleCheck {
 
     fn add_trees(&mut self, rows: &[Row], is_equal: impl Fn(&Row) -> bool) {
         let mut serving: Vec<_> = rows.iter().filter(|row| row.srvr.mode.is_member()).collect();
-        serving.sort_by_key(|row| row.srvr.mode != Mode::Leader);
-        let Some((first, others)) = serving.split_first() else {
-            return self.lines.push("! no quorum was found, so no trees were compared".into());
-        };
-        self.lines.push(format!("there is a quorum: {} of {} serve", serving.len(), rows.len()));
+        if serving.is_empty() {
+            return self.lines.push("- no quorum was found, so no trees were compared".into());
+        }
+        let counts = format!("{} of {}", serving.len(), rows.len());
+        if rows.iter().any(|row| row.srvr.mode == Mode::Unknown) {
+            self.lines.push(format!("{counts} are known to serve"));
+        } else {
+            self.lines.push(format!("there is a quorum: {counts} serve"));
+        }
 
+        serving.retain(|row| !row.is_unasked());
+        serving.sort_by_key(|row| row.srvr.mode != Mode::Leader);
+        let Some((first, others)) = serving.split_first() else { return };
         for row in others.iter().filter(|row| row.divergence.is_none()) {
             let [one, other] = [first, row].map(|it| it.id.unwrap_or_default());
             let [from, to] = [first, row].map(|it| it.address.as_deref().unwrap_or_default());
-            self.lines.push(match is_equal(row) {
-                true => format!("the trees of servers {one} and {other} are equal, by digest"),
-                false => format!(
-                    "! the digests of servers {one} and {other} cannot be compared; run \
-                     `rookeeper diff / / --server {from} --right-server {to}`, with --auth if \
-                     needed"
-                ),
-            });
+            if is_equal(row) {
+                self.lines
+                    .push(format!("the trees of servers {one} and {other} are equal, by digest"));
+                continue;
+            }
+
+            let diff = Suggestion::new("rookeeper diff / /").args([
+                "--server",
+                from,
+                "--right-server",
+                to,
+            ]);
+            self.unchecked.push(format!(
+                "the trees of servers {one} and {other}: their digests cannot be compared; run \
+                 `{diff}`, with --auth if needed"
+            ));
         }
     }
 }
@@ -144,6 +148,18 @@ impl EnsembleCheck {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_old_member_casts_doubt_on_those_that_were_not_reached() {
+        let mut rows = [Row::default(), Row::default()];
+        rows[0].id = Some(1);
+        rows[0].srvr.mode = Mode::Follower;
+        rows[0].srvr.version = Some("3.4.5".into());
+
+        let check = EnsembleCheck::new(&rows, &Divergences::default(), 1, true);
+        assert_eq!(check.unchecked.last().unwrap(), MAY_BE_TOO_OLD);
+        assert!(!check.has_errors && !check.lines.concat().contains("there is a quorum"));
+    }
 
     #[test]
     fn another_member_before_3_4_6_is_an_error() {

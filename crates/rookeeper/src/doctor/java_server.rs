@@ -18,8 +18,8 @@ pub(super) fn print_lost_settings(
     let compared = compared.unwrap_or_else(|error| unknown(error.to_string()));
 
     let JavaComparison { lost, gaps, .. } = &compared;
-    for gap in gaps {
-        outln!("  ! not fully compared: {}", escape_field(gap));
+    if !gaps.is_empty() {
+        outln!("  ! not fully compared; see the end of this report");
     }
     for setting in lost {
         let mark = if setting.is_protection { "error:" } else { "!" };
@@ -46,6 +46,7 @@ pub(super) fn check_charset(
     of_java: Option<Charset>,
     is_migration: bool,
     report: &mut DoctorReport,
+    unchecked: &mut Vec<String>,
 ) {
     let of_flags = |line: Result<CommandLine, _>| Charset::of_flags(&line.ok()?);
     let is_confirmed = of_flags(CommandLine::read(words, |_| None)).is_some_and(|it| it.is_utf8);
@@ -54,9 +55,10 @@ pub(super) fn check_charset(
     }
 
     let Some(Charset { source, is_utf8 }) = of_java.or(of_flags(read_command_line(words))) else {
-        let note = "not checked, because no Java server runs: if one has hashed digest logins that \
-                    are not ASCII in another charset than UTF-8, they get NoAuth (C-222)";
-        report.notes.extend(is_migration.then(|| note.to_owned()));
+        let note = "the charset of digest logins: no Java server runs; if one has hashed logins that \
+                    are not ASCII in another charset than UTF-8, they get NoAuth; rule that out \
+                    with -Dfile.encoding=UTF-8 (C-222)";
+        unchecked.extend(is_migration.then(|| note.to_owned()));
         return;
     };
     if is_utf8 {

@@ -1,64 +1,80 @@
-//! The section of `doctor` about the running members.
+//! The questions of `doctor` to the running servers.
 
-use std::net::Ipv4Addr;
+use std::time::Duration;
 
-use command::outln;
+use cli::common::connection::ConnectionOptions;
+use cli::common::local::connect_to_member;
+use cli::common::runtime::block_on;
+use command::{CommandResult, outln};
 use config::ServerConfig;
 use formats::escape::escape_field;
+use ops::members::{Inspector, Members, Probe, Row};
 use rookeeper_client::Server;
-use server::{DataDirectory, DoctorReport, Origin};
+use server::{DataDirectory, DoctorReport};
 
 use super::ensemble_check::EnsembleCheck;
 
-/// Prints the section for a member.
-pub(super) fn print_members(config: &ServerConfig, data: &DoctorReport) -> EnsembleCheck {
-    let Some(ensemble) = &config.ensemble else { return EnsembleCheck::default() };
+/// How long one server may take for one request.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Prints the section for a member. A standalone server has none, and adds its problems to `data`.
+pub(super) fn check_members(
+    config: &ServerConfig,
+    data: &mut DoctorReport,
+) -> CommandResult<EnsembleCheck> {
+    let Some(ensemble) = &config.ensemble else { return check_standalone(config, data) };
     outln!("\nensemble");
-    if !config.listen.has_plain_port {
-        outln!("  ! not checked, for lack of a plaintext port; run `rookeeper status --tls`");
-        return EnsembleCheck::default();
-    }
 
-    let own = own_address(config);
+    let (mut inspector, own) = reach_own_server(config)?;
+    inspector.ignores_java_digests = !data.has_portable_digest;
     let list = ensemble.membership.committed.to_text();
-    let digests = (config.features.digest, data.has_portable_digest);
-    match EnsembleCheck::collect(&list, ensemble.my_id, &own, digests) {
-        Ok(check) => {
-            // Before the first start of an ensemble, no member is expected to answer.
-            let is_new = check.is_down && data.origin == Origin::FirstStart;
-            for line in &check.lines {
-                match line.strip_prefix("! ").filter(|_| is_new) {
-                    Some(note) => outln!("  - {}", escape_field(note)),
-                    None => outln!("  {}", escape_field(line)),
-                }
-            }
-            check
-        }
-        Err(error) => {
-            outln!("  error: {}", error.text);
-            EnsembleCheck { has_errors: true, ..EnsembleCheck::default() }
-        }
+    let check = block_on(async {
+        let members = inspector.locate_listed(&list, ensemble.my_id, &own).await;
+        let mut rows = inspector.survey(&members).await;
+        let found = inspector.find_divergences(&rows, Probe::UnlessEqual).await;
+        found.mark(&mut rows);
+        Ok(EnsembleCheck::new(&rows, &found, ensemble.my_id, config.features.digest))
+    })?;
+
+    check.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
+    Ok(check)
+}
+
+fn check_standalone(
+    config: &ServerConfig,
+    data: &mut DoctorReport,
+) -> CommandResult<EnsembleCheck> {
+    if !data.is_running {
+        return Ok(EnsembleCheck::default());
     }
+
+    let Row { report, failure, unchecked, .. } = ask_own_server(config)?;
+    data.problems
+        .extend(report.low_memory.map(|it| format!("the server runs, and {}", escape_field(&it))));
+
+    let points =
+        failure.map(|it| format!("{it}; see `rookeeper status`")).into_iter().chain(unchecked);
+    let unchecked = points.map(|point| format!("the running server: {point}")).collect();
+    Ok(EnsembleCheck { unchecked, ..EnsembleCheck::default() })
 }
 
-/// Returns the problem of a standalone server that runs, and is low on memory.
-pub(super) fn find_low_memory(config: &ServerConfig, data: &DoctorReport) -> Option<String> {
-    let can_ask = data.is_running && config.ensemble.is_none() && config.listen.has_plain_port;
-    let cause = can_ask.then(|| EnsembleCheck::find_low_memory(&own_address(config)))??;
-    Some(format!("the server runs, and {cause}"))
-}
+/// True if this very build is known to serve the data, so that no upgrade lies ahead.
+pub(super) fn is_up_to_date(config: &ServerConfig) -> CommandResult<bool> {
+    if !DataDirectory::is_in_use(&config.dirs.options()) {
+        return Ok(false);
+    }
 
-/// True if this very build serves the data, so that no upgrade lies ahead.
-pub(super) fn is_up_to_date(config: &ServerConfig) -> bool {
     let build = server::version::full_version().split(',').next();
-    config.listen.has_plain_port
-        && DataDirectory::is_in_use(&config.dirs.options())
-        && EnsembleCheck::find_version(&own_address(config))
-            .is_some_and(|it| it.split(',').next() == build)
+    Ok(ask_own_server(config)?.srvr.version.is_some_and(|it| it.split(',').next() == build))
 }
 
-fn own_address(config: &ServerConfig) -> Server {
-    let ip = config.listen.ip.filter(|ip| !ip.is_unspecified());
-    let host = ip.unwrap_or(Ipv4Addr::LOCALHOST.into()).to_string();
-    Server { host, port: config.listen.port }
+fn ask_own_server(config: &ServerConfig) -> CommandResult<Row> {
+    let (inspector, own) = reach_own_server(config)?;
+    block_on(async { Ok(inspector.survey(&Members::single(own)).await.remove(0)) })
+}
+
+/// Prefers the local socket, which needs no TLS.
+fn reach_own_server(config: &ServerConfig) -> CommandResult<(Inspector, Server)> {
+    let own = connect_to_member(config, &ConnectionOptions::for_server(String::new()));
+    Ok((Inspector::new(&own.settings, TIMEOUT), own.servers()?.remove(0)))
 }

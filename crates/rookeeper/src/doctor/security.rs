@@ -18,6 +18,7 @@ pub(super) struct SecurityReport {
     pub(super) lines: Vec<String>,
     /// True if some clients or members would fail to connect.
     pub(super) has_errors: bool,
+    pub(super) unchecked: Vec<String>,
 }
 
 impl SecurityReport {
@@ -92,7 +93,7 @@ impl SecurityReport {
             );
         }
 
-        for (is_error, text) in tls_peers::predict(&context, hosts) {
+        for (is_error, text) in tls_peers::predict(&context, hosts, &mut self.unchecked) {
             self.add(is_error, &text);
         }
     }

@@ -11,7 +11,11 @@ use tls::{CertificateInfo, Context, NameCheck, NamePolicy, Purpose, Settings};
 type Finding = (bool, String);
 
 /// `hosts` are those of this member's `server.N` line.
-pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
+pub(super) fn predict(
+    context: &Context,
+    hosts: &[&str],
+    unchecked: &mut Vec<String>,
+) -> Vec<Finding> {
     let settings = context.settings();
     let chains = context.key_chains();
     let leaves: Vec<_> = chains.iter().filter_map(|chain| chain.first()).collect();
@@ -22,7 +26,7 @@ pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
     let is_wildcard = |host: &str| host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
     for host in hosts.iter().filter(|host| !is_wildcard(host)) {
         if is_quorum {
-            findings.extend(check_member(settings, &leaves, host));
+            findings.extend(check_member(settings, &leaves, host, unchecked));
         } else if !leaves.iter().any(|leaf| leaf.matches_host(host)) {
             warnings.push(format!("no certificate names {host}, so peers that check it may fail"));
         }
@@ -74,7 +78,12 @@ pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
 }
 
 /// Runs the checks of the members that dial `host`, and of those that it dials.
-fn check_member(settings: &Settings, leaves: &[&CertificateInfo], host: &str) -> Vec<Finding> {
+fn check_member(
+    settings: &Settings,
+    leaves: &[&CertificateInfo],
+    host: &str,
+    unchecked: &mut Vec<String>,
+) -> Vec<Finding> {
     if settings.server_names == NamePolicy::Ignore {
         return Vec::new();
     }
@@ -107,9 +116,12 @@ fn check_member(settings: &Settings, leaves: &[&CertificateInfo], host: &str) ->
                  {cause}; issue one with its name and address, or set \
                  ssl.quorum.hostnameVerification=false on all members"
             ),
-            None => format!("{host} does not resolve, so its address is not checked here"),
+            None => {
+                unchecked.push(format!("the address in the certificate: {host} does not resolve; try again once it does"));
+                continue;
+            }
         };
-        findings.push((is_error && !checks.is_empty(), text));
+        findings.push((is_error, text));
     }
     findings
 }

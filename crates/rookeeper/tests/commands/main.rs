@@ -37,6 +37,7 @@ mod space;
 mod status;
 mod subtrees;
 mod tls_ports;
+mod unanswered;
 mod undo;
 mod znodes;
 

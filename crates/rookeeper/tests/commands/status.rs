@@ -122,11 +122,12 @@ fn the_remedy_that_doctor_prints_for_lost_data_suffices() {
     }
     ensemble.respawn_all().unwrap();
     let remedy = "rookeeper recover resync zoo.cfg && rookeeper recover accept-restored zoo.cfg";
+    let mut text = String::new();
     let says_why = || {
-        let text = workspace.run(&format!("{}; rookeeper doctor zoo.cfg", folders[0].1), 1).stdout;
+        text = workspace.run(&format!("{}; rookeeper doctor zoo.cfg", folders[0].1), 1).stdout;
         Ok(text.matches(remedy).count() == 2 && text.contains("server 2 has lost files"))
     };
-    wait_until("doctor names the remedy", Duration::from_secs(30), says_why).unwrap();
+    wait_until("doctor names the remedy", Duration::from_secs(30), says_why).expect(&text);
     for (id, enter) in &folders {
         ensemble[*id].terminate().unwrap();
         workspace.stdout(&format!("{enter}; {remedy}"));

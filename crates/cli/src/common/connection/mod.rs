@@ -108,7 +108,8 @@ impl ConnectionOptions {
         ["--config".into(), file.display().to_string()]
     }
 
-    pub(crate) fn servers(&self) -> CommandResult<Vec<Server>> {
+    /// The addresses in the connect string. There is at least one.
+    pub fn servers(&self) -> CommandResult<Vec<Server>> {
         let servers = Client::connect(&self.server).servers();
         servers.map_err(|error| CommandError::usage(format!("invalid --server: {error}")))
     }

@@ -148,6 +148,9 @@ impl Admin {
             }
             match self.client.set(CONFIG, b"").version(i32::MAX).await {
                 Err(SetError::NoAuth) => Err(CommandError::new(NO_PERMISSION)),
+                Err(error) if is_connection_error(error.code()) => {
+                    Err(CommandError::request(CONFIG, error.code(), &error))
+                }
                 _ => Ok(()),
             }
         };

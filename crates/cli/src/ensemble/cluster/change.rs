@@ -11,7 +11,7 @@ use serde_json::json;
 use super::ChangeOptions;
 use super::admin::{Admin, Edit, outdated};
 use super::rules::{self, Ids};
-use super::survey::{Report, State};
+use super::survey::{Report, State, find_leader};
 use super::wait::{Obstacle, Wait};
 use crate::common::output::CommandOutput;
 
@@ -110,18 +110,20 @@ impl<'a> Change<'a> {
         }
 
         self.check_preconditions().await?;
-        let mut is_leader = false;
+        let mut leader = None;
         if role == Role::Participant {
             let reports = self.admin.survey_voters(&self.config).await;
             self.check_quorum(&voters, &reports, None)?;
-            is_leader = reports.iter().any(|it| it.id == id && it.state.mode == Mode::Leader);
+            leader = find_leader(&reports);
         }
 
-        if is_leader {
+        if leader == Some(id) {
             self.step(format!("server {id} leads, so another voter takes over"));
         }
         self.commit(Edit::Leave(id), &format!("remove server {id}")).await?;
-        if is_leader && !self.options.dry_run {
+
+        let may_have_led = role == Role::Participant && leader.is_none_or(|it| it == id);
+        if may_have_led && !self.options.dry_run {
             self.wait_for_quorum().await.map_err(committed)?;
         }
 
@@ -274,6 +276,7 @@ impl<'a> Change<'a> {
         up.retain(|id| voters.contains(id));
 
         let missing = reports.iter().filter(|it| voters.contains(&it.id) && !up.contains(&it.id));
+        let is_in_doubt = missing.clone().any(|it| it.state.mode == Mode::Unknown);
         let causes: String = missing.map(|it| format!("; {}", it.describe())).collect();
         let counts = format!(
             "new voters {}: a quorum is {}, with {} up{}",
@@ -285,7 +288,8 @@ impl<'a> Change<'a> {
 
         match rules::spare_voters(voters, &up) {
             None => {
-                let text = format!("refused, because the quorum would be lost: {counts}{causes}");
+                let verb = if is_in_doubt { "may" } else { "would" };
+                let text = format!("refused, because the quorum {verb} be lost: {counts}{causes}");
                 return Err(CommandError::new(text));
             }
             Some(0) => self.step(format!("{counts}, so none may fail{causes}")),

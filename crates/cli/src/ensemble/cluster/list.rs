@@ -2,6 +2,7 @@
 
 use command::CommandResult;
 use formats::escape::escape_field;
+use ops::members::Mode;
 use rookeeper_client::{EnsembleConfig, Member};
 use serde_json::{Value, json};
 
@@ -14,7 +15,8 @@ const HEADER: [&str; 5] = ["ID", "ROLE", "QUORUM:ELECTION", "CLIENT", "STATE"];
 
 pub(super) async fn run(admin: &mut Admin, as_json: bool) -> CommandResult {
     let config = admin.read_config(admin.timeout()).await?;
-    let reports = admin.surveyor.survey(&config, &config.members).await;
+    let mut reports = admin.surveyor.survey(&config, &config.members).await;
+    admin.surveyor.add_reported_roles(&mut reports).await;
     let members = || config.members.iter().zip(&reports);
 
     let rows = members().map(|(member, report)| cells(member, report));
@@ -79,5 +81,11 @@ fn summary(config: &EnsembleConfig, reports: &[Report]) -> String {
         true => format!("a quorum is {}", rules::quorum_size(&voters)),
         false => "the quorum is hierarchical".to_owned(),
     };
-    format!("version {:x}: {up} of {} voters up; {quorum}", config.version, voters.len())
+    let is_unknown = |it: &&Report| voters.contains(&it.id) && it.state.mode == Mode::Unknown;
+    let total = voters.len();
+    let counts = match reports.iter().filter(is_unknown).count() {
+        0 => format!("{up} of {total} voters up"),
+        unknown => format!("at least {up} of {total} voters up, {unknown} not checked"),
+    };
+    format!("version {:x}: {counts}; {quorum}", config.version)
 }

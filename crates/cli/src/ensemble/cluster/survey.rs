@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use inspect::member_report::Question;
 use ops::members::{Inspector, Mode, WordError, guess_client, low_byte, server_id_byte};
 use rookeeper_client::{Client, EnsembleConfig, Member, Server, Zxid};
 
@@ -53,11 +54,15 @@ impl Report {
             Mode::Observer => "an observer",
             Mode::NotServing | Mode::Standalone | Mode::Other(_) => "not serving",
             Mode::Down => "down",
-            Mode::Unknown => "not found",
+            Mode::Unknown => "not checked",
         };
         let cause = self.state.problem.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
         format!("server {} is {state}{cause}", self.id)
     }
+}
+
+pub(super) fn find_leader(reports: &[Report]) -> Option<i64> {
+    reports.iter().find(|report| report.state.mode == Mode::Leader).map(|report| report.id)
 }
 
 /// What was found at one address.
@@ -114,6 +119,30 @@ impl Surveyor {
         }
 
         members.iter().map(|member| self.report(member, config, &responses)).collect()
+    }
+
+    /// Gives the members that could not be asked the roles that the others know them to have. A
+    /// change must not rely on that, because it needs the session of each member as proof.
+    pub(super) async fn add_reported_roles(&self, reports: &mut [Report]) {
+        if reports.iter().all(|it| it.state.mode != Mode::Unknown) {
+            return;
+        }
+
+        for (witness, address) in &self.found {
+            let Some(known) = self.inspector.find_report(address, Question::Cause).await else {
+                continue;
+            };
+            for Report { id, state, .. } in
+                reports.iter_mut().filter(|it| it.state.mode == Mode::Unknown)
+            {
+                let Some(mode) = Mode::reported_by(&known, *id) else { continue };
+                state.mode = mode;
+                state.problem = state
+                    .problem
+                    .take()
+                    .map(|it| format!("by the report of server {witness}, and not checked: {it}"));
+            }
+        }
     }
 
     fn uses_tls(&self) -> bool {
@@ -214,20 +243,21 @@ impl Surveyor {
         match self.inspector.srvr(address).await.map(|srvr| (srvr.mode, srvr.version)) {
             Ok((mode, version)) if mode.is_member() => {
                 match self.check_synced(address, config).await {
+                    Ok(state) if state.problem.is_some() => state,
                     Ok(state) => State { mode, version, ..state },
-                    Err(cause) => failed(Mode::NotServing, &cause.to_string()),
+                    Err(cause) => failed(Mode::Unknown, &cause.to_string()),
                 }
             }
             Ok((Mode::Standalone, _)) => failed(Mode::NotServing, "it runs standalone"),
-            Ok((Mode::Unknown, _)) => failed(Mode::Down, "the response is not ZooKeeper's"),
+            Ok((Mode::Unknown, _)) => failed(Mode::Unknown, "the response is not ZooKeeper's"),
             Ok(_) => looking("it has no quorum"),
-            Err(WordError::Unreachable(cause)) => failed(Mode::Down, &cause),
             Err(error @ WordError::NotServing) => looking(&error.to_string()),
-            Err(error) => failed(Mode::NotServing, &error.to_string()),
+            Err(error) => failed(error.mode(), &error.to_string()),
         }
     }
 
-    /// Checks that a server answers a `sync` and serves `config`. The result has its id and zxid.
+    /// Checks that a server answers a `sync` and serves `config`. The result has its id and zxid,
+    /// or the difference. An error leaves its state unknown.
     async fn check_synced(
         &self,
         address: &Server,
@@ -239,7 +269,8 @@ impl Surveyor {
             if !is_same_config(&served, config) {
                 let other =
                     format!("version {:x}, members: {}", served.version, served.members.len());
-                return Err(format!("it has another configuration: {other}").into());
+                let problem = format!("{address}: it has another configuration: {other}");
+                return Ok(State::failed(Mode::NotServing, problem));
             }
 
             let id_byte = server_id_byte(client);

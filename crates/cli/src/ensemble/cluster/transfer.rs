@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::TransferLeader;
 use super::admin::{Admin, TransferReply};
-use super::survey::Report;
+use super::survey::{Report, find_leader};
 use super::wait::{Obstacle, Wait};
 use crate::common::output::CommandOutput;
 
@@ -153,10 +153,6 @@ impl Transfer<'_> {
         eprint_line(&text);
         self.steps.push(text);
     }
-}
-
-fn find_leader(reports: &[Report]) -> Option<i64> {
-    reports.iter().find(|report| report.state.mode == Mode::Leader).map(|report| report.id)
 }
 
 /// The error for a hand-over whose outcome is not known.

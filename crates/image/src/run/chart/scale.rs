@@ -38,8 +38,12 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
         let is_up = beacon::ask_all(&pods, None).iter().any(|it| it.is_serving);
         let members = is_up.then(|| log_failure(admin::read_members(system, &pods))).flatten();
         if members.as_ref().is_none_or(|it| !has_surplus(count, &it.lines)) {
-            members.and_then(|_| log_failure(record_shrink(None)));
-            log("no member has to leave");
+            if members.is_some() {
+                log_failure(record_shrink(None));
+                log("no member has to leave");
+            } else {
+                log("not checked: whether a member has to leave, since no pod lists the members");
+            }
             return Ok(ExitCode::SUCCESS);
         }
     }
@@ -81,7 +85,10 @@ fn check_rollout(pods: &Release, revision: &str) -> Result {
 
     match rollout {
         Rollout::Safe => {}
-        Rollout::Unknown => log("no pod reports that it serves; the upgrade goes on"),
+        Rollout::Unknown => {
+            log("not checked: whether restarts are safe, since no pod reports that it serves; the \
+             upgrade goes on")
+        }
         Rollout::Lacks(id) => {
             return Err(format!(
                 "{} does not serve, so restarting the other pods could cost the quorum; bring it \
@@ -106,6 +113,15 @@ pub(super) fn apply(system: &System<'_>, pods: &Release, change: Change) -> Resu
 pub(super) fn check_pods() -> Result {
     let release = pod::release()?;
     let reports = beacon::ask_all(&release, None);
+    for id in 1..=release.count {
+        if release.identify(&reports).all(|(other, _)| other != id) {
+            log(&format!(
+                "not checked: the ensemble of {}, which does not answer",
+                release.host(id)
+            ));
+        }
+    }
+
     let problem = release.identify(&reports).find_map(|(id, it)| {
         let conflict = || find_conflict(&release, id, it, &reports);
         it.problem.clone().or_else(|| conflict().filter(|_| it.is_serving))

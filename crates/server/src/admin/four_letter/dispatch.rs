@@ -105,6 +105,11 @@ fn report(status: &StatusCollector, suffix: &[u8]) -> MemberReport {
     let mut report = MemberReport::default();
     if suffix.starts_with(Question::Digest.suffix()) {
         add_digest(status, &mut report);
+    } else if suffix.starts_with(Question::Cause.suffix()) {
+        let state = status.driver.lock();
+        report.leader = state.engine.core.leader().map(|it| it.0);
+        report.followers = state.engine.core.synced_followers().map(|it| it.0).collect();
+        report.observers = state.engine.core.synced_observers().map(|it| it.0).collect();
     } else if suffix.starts_with(Question::Memory.suffix()) {
         report.resident_bytes = resident_bytes();
     } else if suffix == HISTORY
