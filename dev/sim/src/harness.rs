@@ -147,6 +147,7 @@ impl MemberHarness {
             observer_master_seed: None,
             local_sessions: LocalSessions::Disabled,
             has_read_only_mode: false,
+            has_short_tails: true,
         };
         let mut prng = Prng::new(1);
         let process = start(&disk, START, &mut prng, Some(&topology), SaslPolicy::Optional);

@@ -383,6 +383,7 @@ impl Plan {
                 _ => LocalSessions::Disabled,
             },
             has_read_only_mode: self.feature == Some(Feature::ReadOnlyMode),
+            has_short_tails: Prng::new(self.seed ^ 0x7461_696c).one_in(3),
         })
     }
 

@@ -15,8 +15,9 @@ pub(crate) const FAILOVER_MS: i64 = 600;
 /// The time without a leader after which read-only mode begins, as in the server.
 const READ_ONLY_AFTER_MS: i64 = 2000;
 
-/// The longest routine tail. It is short, so that runs also give up longer ones.
-const IN_FLIGHT_MAX: u32 = 20;
+/// The longest routine tail, as in the server, and the bound that lets runs give up longer ones.
+const IN_FLIGHT_MAX: u32 = 10_000;
+const SHORT_IN_FLIGHT_MAX: u32 = 20;
 
 /// How the membership of an ensemble changes during a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +87,8 @@ pub(crate) struct Topology {
     pub(crate) observer_master_seed: Option<u64>,
     pub(crate) local_sessions: LocalSessions,
     pub(crate) has_read_only_mode: bool,
+    /// True if fewer transactions count as a routine tail than can really be in flight.
+    pub(crate) has_short_tails: bool,
 }
 
 impl Topology {
@@ -105,6 +108,7 @@ impl Topology {
     }
 
     pub(super) fn quorum_settings(&self, ticks: Ticks) -> QuorumSettings {
+        let in_flight_max = if self.has_short_tails { SHORT_IN_FLIGHT_MAX } else { IN_FLIGHT_MAX };
         QuorumSettings {
             me: self.me,
             ensemble: self.config(&self.lists.committed),
@@ -125,7 +129,7 @@ impl Topology {
                 backoff_ms_max: 1000,
                 election: ElectionTimeouts::default(),
                 epoch_txns_max: self.epoch_txns_max,
-                in_flight_max: IN_FLIGHT_MAX,
+                in_flight_max,
             },
             leader_serves: true,
             local_sessions: self.local_sessions,

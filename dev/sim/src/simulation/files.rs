@@ -3,11 +3,13 @@
 //! - The newest three logs and snapshots always hold everything (rule `cleanup`).
 //! - After a start, the newest snapshot holds all that was written before it. A clean stop waits
 //!   for that snapshot (rule `backup`).
+//! - No member reports lost writes, unless a disk was wiped, damaged or restored (rule `alarm`).
 
 use base::Zxid;
 use storage::{FakeDisk, FileName};
 
 use super::{Event, Simulation};
+use crate::checkers::Violation;
 use crate::plan::fault::Fault;
 use crate::process::volume::{self, name_of};
 
@@ -70,6 +72,28 @@ impl Simulation {
         {
             self.checker.record_violation("start", format!("server {server} has lost its data"));
         }
+    }
+
+    /// Checks that no member with an intact disk makes `rookeeper status` report lost writes. That
+    /// alarm outlasts restarts, so one look at the end finds it.
+    pub(super) fn check_no_alarm(&self) -> Result<(), Violation> {
+        if self.loses_data || self.checker.is_restored {
+            return Ok(());
+        }
+
+        for (server, host) in self.hosts.iter().enumerate() {
+            // Such a member takes an ordinary uncommitted tail for more than can be in flight.
+            if host.topology.as_ref().is_some_and(|it| it.has_short_tails) {
+                continue;
+            }
+
+            let kept = host.process.as_ref().and_then(|it| *it.shell.shared.kept_history.lock());
+            if let Some(after) = kept.and_then(|it| it.lost_after) {
+                let what = format!("server {server} reports lost writes after {after}");
+                return Err(Violation::new("alarm", what));
+            }
+        }
+        Ok(())
     }
 
     /// Stops a server, and starts it sooner than other faults do.

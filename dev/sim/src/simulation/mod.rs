@@ -552,6 +552,7 @@ impl Simulation {
     /// reaping.
     fn check_final_state(&self) -> Result<(), Violation> {
         self.check_foreign_unchanged()?;
+        self.check_no_alarm()?;
         // Allow time for the election after a zxid rollover.
         let quiet_us = self.now_us.saturating_sub(QUIET_US).max(self.rollover_us + NEW_EPOCH_US);
         if quiet_us > self.now_us {

@@ -94,6 +94,7 @@ impl ServerConfig {
             observer_master_seed: self.has_observer_masters.then_some(self.member as u64),
             local_sessions: self.local_sessions,
             has_read_only_mode: self.has_read_only_mode,
+            has_short_tails: true,
         })
     }
 }
