@@ -8,7 +8,7 @@ use crate::layout::Layout;
 use crate::log::{list_logs, parse_tail_name};
 use crate::old_files::remove_if_exists;
 use crate::retention::{HistoryRetention, count_logs_before};
-use crate::snapshot::{SnapshotFile, candidates, valid_snapshots, verify_snapshot};
+use crate::snapshot::{SnapshotFile, candidates, verify_snapshot};
 use crate::staging::names;
 
 /// Removes the files that are not needed to recover from any of the `retain` newest valid
@@ -46,7 +46,7 @@ pub fn purge_keeping(
     history: Option<HistoryRetention>,
     on_remove: &mut dyn FnMut(&Path),
 ) -> Result<Vec<PathBuf>, Error> {
-    let retained = valid_snapshots(disk, &layout.snap_dir, retain)?;
+    let retained = retained_snapshots(disk, layout, retain)?;
     let purgeable = purgeable(disk, layout, &retained, history)?;
     if !purgeable.is_empty() {
         verify_one(disk, &retained)?;
@@ -63,11 +63,34 @@ pub(crate) fn purge_with_loaded(
     history: Option<HistoryRetention>,
     loaded: &Path,
 ) -> Result<Vec<PathBuf>, Error> {
-    let retained = valid_snapshots(disk, &layout.snap_dir, retain)?;
+    let retained = retained_snapshots(disk, layout, retain)?;
     if retained.iter().all(|snapshot| snapshot.path != loaded) {
         return Ok(Vec::new());
     }
     remove_all(disk, purgeable(disk, layout, &retained, history)?, &mut |_| {})
+}
+
+/// The `retain` newest valid snapshots. An older one stays in place of each that cannot be read.
+/// Fails if there are too few for that, as for a user who may read none.
+fn retained_snapshots(
+    disk: &dyn Disk,
+    layout: &Layout,
+    retain: usize,
+) -> Result<Vec<SnapshotFile>, Error> {
+    let mut retained = Vec::new();
+    let mut unreadable = None;
+    for candidate in candidates(disk, &layout.snap_dir)? {
+        match candidate.into_valid() {
+            Some(Ok(snapshot)) if retained.len() < retain => retained.push(snapshot),
+            Some(Err(error)) => unreadable = Some(error),
+            Some(Ok(_)) | None => {}
+        }
+    }
+
+    match unreadable {
+        Some(error) if retained.len() < retain => Err(error),
+        Some(_) | None => Ok(retained),
+    }
 }
 
 fn remove_all(

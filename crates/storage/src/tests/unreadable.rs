@@ -105,6 +105,15 @@ fn a_purge_removes_it_no_earlier_than_a_readable_one() {
 }
 
 #[test]
+fn a_purge_retains_an_older_one_in_its_place() {
+    let disk = disk();
+    disk.put(&at("snapshot.3"), &snapshot(3));
+    disk.set_unreadable(&at("snapshot.3"));
+
+    assert_eq!(purge(&disk, &layout(), 1, &mut |_| {}).unwrap(), [at("snapshot.0")]);
+}
+
+#[test]
 fn history_needs_it_but_a_plain_backup_does_not() {
     let disk = disk();
     let select = |start| {
