@@ -214,11 +214,16 @@ pub fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
         false => count(Mode::Standalone) == rows.len(),
     };
 
+    // These listen, but could not be asked. As a majority, they may serve without the others.
+    let is_listening =
+        |row: &&Row| matches!(row.failure, Some(WordError::NeedsTls | WordError::Unanswered(_)));
+    let may_have_quorum = 2 * rows.iter().filter(is_listening).count() > rows.len();
+
     match serving {
         0 if count(Mode::Down) + count(Mode::Unknown) == rows.len() => {
             ("unreachable", CommandError::UNAVAILABLE)
         }
-        0 => ("unavailable", 3),
+        0 if !may_have_quorum => ("unavailable", 3),
         _ if rows.iter().any(|row| row.divergence.is_some()) => ("diverged", 1),
         _ if rows.iter().any(|row| row.warning.is_some()) => ("degraded", 1),
         _ if rows.iter().any(|row| row.is_unasked() || !row.unchecked.is_empty()) => {
@@ -252,6 +257,15 @@ mod tests {
         rows[0].srvr.mode = Mode::Leader;
         set_lags(&mut rows);
         assert_eq!(rows.map(|row| row.lag), [0, 2, 0, 5].map(Some));
+    }
+
+    #[test]
+    fn an_unasked_majority_is_not_called_unavailable() {
+        let behind_tls = || Row { failure: Some(WordError::NeedsTls), ..Row::default() };
+        let looking = || row(Mode::NotServing, 0);
+
+        assert_eq!(assess(&[looking(), behind_tls(), behind_tls()], true), ("degraded", 1));
+        assert_eq!(assess(&[looking(), looking(), behind_tls()], true), ("unavailable", 3));
     }
 
     #[test]

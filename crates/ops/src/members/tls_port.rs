@@ -13,8 +13,8 @@ use tokio::net::TcpStream;
 
 use crate::ClientSettings;
 
-pub(crate) const NEEDS_TLS: &str =
-    "the port expects TLS, but this client sent plaintext; use --tls or --trust-store";
+pub(crate) const NEEDS_TLS: &str = "the port expects TLS, but this client sent plaintext; use --tls \
+    or --trust-store, with --key-store if it needs a certificate";
 
 /// The time limit of both probes together.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -216,7 +216,7 @@ impl Surveyor {
             if self.listed_address(member).is_none() && member.secure_client_address().is_some() {
                 "its line has only a secure port, so add the TLS options"
             } else {
-                "add the member's client address to --server"
+                "add the member's client address to --server, and omit --config"
             };
         let unknown = |cause: &str| Report {
             id: member.id,
