@@ -106,7 +106,9 @@ pub struct Cache {
     shared: Arc<Shared>,
     progress: watch::Receiver<Progress>,
     pub(crate) failures: Failures,
-    _task: Task,
+    task: Arc<Task>,
+    /// Shows the listeners when the cache is dropped.
+    owner: watch::Sender<()>,
 }
 
 /// State shared by a cache, its listeners and its background task.
@@ -175,7 +177,14 @@ impl Cache {
         let failures = Failures::default();
         let work = move |session| updater.clone().track_changes(session);
         let task = Task::with_each_session(sessions, &failures, work);
-        Cache { sessions: sessions.clone(), shared, progress, failures, _task: task }
+        Cache {
+            sessions: sessions.clone(),
+            shared,
+            progress,
+            failures,
+            task: Arc::new(task),
+            owner: watch::Sender::new(()),
+        }
     }
 
     pub(crate) fn root(&self) -> &str {
@@ -217,8 +226,15 @@ impl Cache {
     }
 
     /// Returns a listener that reports the current contents and then every change.
+    ///
+    /// If the cache is dropped before the listener is first polled, as a temporary is, the listener
+    /// keeps the updates going. A later drop of the cache ends the listener.
     pub fn changes(&self) -> Changes {
-        Changes { items: Sequence::new(Listener::new(self.shared.clone())) }
+        let listener = Listener::new(self.shared.clone());
+        let owner = self.owner.subscribe();
+        Changes {
+            items: Sequence::new(OwningListener { listener, task: Some(self.task.clone()), owner }),
+        }
     }
 
     /// Returns a listener that reports only future changes.
@@ -385,7 +401,8 @@ pub struct Changes {
 }
 
 impl Changes {
-    /// Waits for the next change. Returns `None` once the cache is dropped or the client is closed.
+    /// Waits for the next change. Returns `None` once the client is closed, or the cache is
+    /// [dropped](Cache::changes).
     pub async fn next(&mut self) -> Option<Change> {
         self.items.next().await
     }
@@ -425,6 +442,30 @@ impl Source for Listener {
                 Some(Change::Restarted)
             }
             Err(broadcast::error::RecvError::Closed) => None,
+        }
+    }
+}
+
+/// A listener that takes over the background task if its cache is gone at its first poll.
+struct OwningListener {
+    listener: Listener,
+    task: Option<Arc<Task>>,
+    owner: watch::Receiver<()>,
+}
+
+impl Source for OwningListener {
+    type Item = Change;
+
+    async fn next_item(&mut self) -> Option<Change> {
+        if self.owner.has_changed().is_ok() {
+            self.task = None;
+        }
+
+        // Another listener may keep the task running after the cache is gone.
+        tokio::select! {
+            biased;
+            change = self.listener.next_item() => change,
+            _ = self.owner.changed(), if self.task.is_none() => None,
         }
     }
 }

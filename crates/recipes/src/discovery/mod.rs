@@ -194,7 +194,8 @@ impl Instances {
         self.cache.is_current()
     }
 
-    /// Returns a listener that reports the current instances and then every change.
+    /// Returns a listener that reports the current instances and then every change. It also works
+    /// on a temporary view, as [`Cache::changes`] does.
     pub fn changes(&self) -> InstanceChanges {
         InstanceChanges { items: Sequence::new(Decoder { changes: self.cache.changes() }) }
     }
@@ -227,7 +228,8 @@ pub struct InstanceChanges {
 }
 
 impl InstanceChanges {
-    /// Waits for the next change. Returns `None` once the view is dropped or the client is closed.
+    /// Waits for the next change. Returns `None` once the client is closed, or the view is
+    /// [dropped](Cache::changes).
     pub async fn next(&mut self) -> Option<InstanceChange> {
         self.items.next().await
     }

@@ -103,7 +103,7 @@ impl LeaderLatch {
     }
 
     /// Returns a stream of the current role, each later one, and the errors that keep this
-    /// candidate out of the election.
+    /// candidate out of the election. Keep the latch: dropping it leaves the election.
     pub fn roles(&self) -> Roles {
         let mut source = RoleSource { role: self.role.clone(), errors: self.failures.subscribe() };
         source.role.mark_changed();

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use rookeeper_client::{
-    Create, Delete, ErrorCode, MultiError, RequestError, SessionEnd, Set, Zxid,
+    Create, Delete, ErrorCode, MultiError, Node, RequestError, SessionEnd, Set, Zxid,
 };
 
 use crate::error::{At, Error};
@@ -21,8 +21,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 pub struct QueueItem {
     session: SessionHandle,
     item: String,
-    /// The item's version, which is its number of deliveries including this one.
+    /// The item's version, which is its number of claims including this one.
     version: i32,
+    /// The number of deliveries including this one. It is `None` while the claim is in flight.
+    pub(super) attempts: Option<u32>,
     /// The path of the claim znode, and the data that identifies this claim.
     claim: (String, String),
     items: Vec<Vec<u8>>,
@@ -45,6 +47,7 @@ impl QueueItem {
             claim,
             items,
             fencing_token: Zxid::ZERO,
+            attempts: None,
             is_done: false,
         }
     }
@@ -75,7 +78,7 @@ impl QueueItem {
     /// Returns how many times the item was taken, including this time.
     #[must_use]
     pub fn attempts(&self) -> u32 {
-        u32::try_from(self.version).unwrap_or(1)
+        self.attempts.unwrap_or(1)
     }
 
     /// Waits until another consumer may have the item, because the session was lost, or the claim
@@ -186,6 +189,33 @@ impl Drop for QueueItem {
         }
         // Check the data first: another consumer may soon have a claim at this path.
         let (path, claim_id) = std::mem::take(&mut self.claim);
-        self.session.delete_in_background(&path, move |node| node.data == claim_id.as_bytes());
+        let is_own = move |node: &Node| node.data == claim_id.as_bytes();
+        if self.attempts.is_some() {
+            return self.session.delete_in_background(&path, is_own);
+        }
+
+        // The claim stays until its delivery is taken back, so that the next consumer counts right.
+        let session = self.session.clone();
+        let item = std::mem::take(&mut self.item);
+        self.session.client.runtime().spawn(Box::pin(async move {
+            if let Ok(Some(claim)) = session.sync_and_get(&path).await
+                && is_own(&claim)
+                && let Err(error) = discount_delivery(&session, &item).await
+            {
+                tracing::warn!(%error, "a canceled take may count as a delivery");
+            }
+            session.delete_in_background(&path, is_own);
+        }));
     }
+}
+
+/// Increments the item's ACL version. The expected version keeps a retry from counting twice.
+async fn discount_delivery(session: &SessionHandle, item: &str) -> Result<(), Error> {
+    let client = &session.client;
+    let (acl, stat) = session.with_retry(|| client.acl(item)).await.at(item)?;
+    session
+        .with_retry(|| client.set_acl(item, &acl).version(stat.aversion))
+        .await
+        .at(item)
+        .map(drop)
 }

@@ -1,8 +1,9 @@
 //! Distributed queues with at-least-once delivery.
 //!
 //! Items are persistent sequential znodes. A consumer claims one with a multi that creates an
-//! ephemeral claim znode and increments the item's version. The version counts deliveries and
-//! fences earlier consumers.
+//! ephemeral claim znode and increments the item's version. The version counts claims and fences
+//! earlier consumers. No version can be lowered, so a claim that no program has seen increments the
+//! item's ACL version, and the difference of the two counts the deliveries.
 
 mod envelope;
 mod item;
@@ -191,6 +192,9 @@ impl<O: Order> Queue<O> {
 
     /// Waits for an unclaimed item and claims it.
     ///
+    /// Dropping the future, as in a `select!`, releases the item and is no delivery. Recording that
+    /// needs the `ADMIN` permission on the item, and a session that stays open a moment longer.
+    ///
     /// # Errors
     /// Returns [`Error::Failed`] if no server is reachable within the retry period, or the server
     /// rejects a request, for example because of an ACL.
@@ -311,7 +315,7 @@ impl<O: Order> Queue<O> {
         }
     }
 
-    /// Claims an item, unless another consumer is faster. The item's version counts its deliveries.
+    /// Claims an item, unless another consumer is faster.
     async fn claim(
         &self,
         session: &SessionHandle,
@@ -323,13 +327,14 @@ impl<O: Order> Queue<O> {
         // Later claims reuse the znode's name, so the data identifies this one.
         let claim_id = format!("{} {:016x}", session.name, session.client.runtime().random());
         let version = node.stat.version;
+        let deliveries = (version - node.stat.aversion).max(0);
         let items = match O::HAS_ENVELOPE {
             true => envelope::decode(&node.data),
             false => Some(vec![node.data.clone()]),
         };
         let defect = match &items {
             None => Some("it is malformed"),
-            Some(_) if version >= self.attempts_max => Some("all its deliveries have failed"),
+            Some(_) if deliveries >= self.attempts_max => Some("all its deliveries have failed"),
             Some(_) => None,
         };
 
@@ -339,7 +344,10 @@ impl<O: Order> Queue<O> {
         let mut taken = QueueItem::new(session, (path.clone(), version + 1), owned, items);
 
         let set = Set::new(&path, &node.data).version(version);
-        let Some(fence) = send_claim(session, &claim, &claim_id, set).await? else {
+        let claimed = send_claim(session, &claim, &claim_id, set).await?;
+        // A usable item now reaches the caller without another wait.
+        taken.attempts = Some(deliveries.unsigned_abs() + 1);
+        let Some(fence) = claimed else {
             return Ok(None);
         };
         taken.fencing_token = fence;

@@ -8,8 +8,9 @@ use compat::library::recipes::{block_on, expect, sessions_on, test_bed, within};
 use futures_util::{Stream, StreamExt};
 use rookeeper_client::{Retry, State, StatusWatch, Watch};
 use rookeeper_recipes::{
-    Cache, Changes, Error, InstanceChanges, LeaderLatch, Member, Monitor, MultiLock, Mutex,
-    PersistentNode, Roles, ServiceInstance, Services, Sessions, SettingsWatch, Shards, TtlNode,
+    Cache, Changes, Error, InstanceChange, InstanceChanges, LeaderLatch, Member, Monitor,
+    MultiLock, Mutex, PersistentNode, Queue, Roles, ServiceInstance, Services, Sessions,
+    SettingsWatch, Shards, TtlNode,
 };
 
 /// Does not compile if a statement discards its handle without a warning.
@@ -96,5 +97,66 @@ fn retry_runs_a_recipe_again_after_a_loss() -> Result<()> {
         };
         within("the second attempt", Retry::exponential().run(&client, attempt)).await??;
         expect("attempts", &attempts.into_inner(), &2)
+    })
+}
+
+#[test]
+fn the_listener_of_a_temporary_view_keeps_it_current() -> Result<()> {
+    let bed = test_bed()?;
+    block_on(async {
+        let services = Services::new(&sessions_on(&bed).await?, "/services");
+        let mut changes = services.follow("x").changes();
+        expect(
+            "start",
+            &within("the start", changes.next()).await?,
+            &Some(InstanceChange::Complete),
+        )?;
+
+        let _registration = services.register(ServiceInstance::new("x", "a", "host", 1)).await?;
+        let change = within("the instance", changes.next()).await?;
+        expect("registered", &matches!(change, Some(InstanceChange::Registered(_))), &true)
+    })
+}
+
+#[test]
+fn dropping_a_view_ends_a_listener_that_is_in_use() -> Result<()> {
+    let bed = test_bed()?;
+    block_on(async {
+        let sessions = sessions_on(&bed).await?;
+        let cache = Cache::tree(&sessions, "/none");
+        let mut changes = cache.changes();
+        within("the start", changes.next()).await?;
+
+        drop(cache);
+        expect("the end", &within("the end", changes.next()).await?.is_none(), &true)
+    })
+}
+
+#[test]
+fn a_canceled_take_is_no_delivery() -> Result<()> {
+    let bed = test_bed()?;
+    block_on(async {
+        let sessions = sessions_on(&bed).await?;
+        let queue = Queue::new(&sessions, "/queue").attempts_max(1);
+
+        // Cancel a take after each of its steps. Replies come in order, so a `sync` ends a step.
+        for steps in 1..10 {
+            queue.put(b"item").await?;
+            let mut take = Box::pin(queue.take());
+            let mut taken = None;
+            for _ in 0..steps {
+                taken = taken.or_else(|| futures_util::FutureExt::now_or_never(&mut take));
+                sessions.client().sync("/").await?;
+            }
+            drop(take);
+
+            let item = match taken {
+                Some(item) => item?,
+                None => within("the item of the canceled take", queue.take()).await??,
+            };
+            expect("deliveries", &item.attempts(), &1)?;
+            item.done().await?;
+        }
+        Ok(())
     })
 }
