@@ -20,5 +20,6 @@ pub use progress::Progress;
 pub use suggestion::Suggestion;
 pub use terminal::{
     ClosedOutput, eprint_colored, eprint_if_terminal, eprint_line, escape_field_on_terminal,
-    escape_on_terminal, is_output_closed, on_closed_output, paint, print_line, write_output,
+    escape_on_terminal, is_output_closed, keep_stderr_plain, on_closed_output, paint, print_line,
+    write_output,
 };

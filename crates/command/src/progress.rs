@@ -94,7 +94,9 @@ impl Progress {
 
     fn show(&mut self) {
         self.is_shown = true;
-        self.bar.set_draw_target(ProgressDrawTarget::stderr());
+        if !crate::terminal::is_stderr_plain() {
+            self.bar.set_draw_target(ProgressDrawTarget::stderr());
+        }
     }
 }
 

@@ -20,6 +20,7 @@ const FAILED: i32 = 125;
 const BROKEN_PIPE: i32 = 141;
 
 static ON_CLOSED_OUTPUT: OnceLock<ClosedOutput> = OnceLock::new();
+static IS_STDERR_PLAIN: AtomicBool = AtomicBool::new(false);
 static IS_OUTPUT_CLOSED: AtomicBool = AtomicBool::new(false);
 
 /// What a command does when the reader of its stdout, such as `head`, has exited.
@@ -87,9 +88,19 @@ pub fn write_output(bytes: &[u8]) {
     }
 }
 
+/// Leaves out the colors, bars and extra lines that stderr gets on a terminal. Under `docker exec
+/// -t`, a script reads the terminal.
+pub fn keep_stderr_plain() {
+    IS_STDERR_PLAIN.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn is_stderr_plain() -> bool {
+    IS_STDERR_PLAIN.load(Ordering::Relaxed)
+}
+
 /// Prints a line on stderr if that is a terminal.
 pub fn eprint_if_terminal(text: &str) {
-    if io::stderr().is_terminal() {
+    if io::stderr().is_terminal() && !is_stderr_plain() {
         eprint_line(text);
     }
 }
@@ -101,6 +112,9 @@ pub fn eprint_line(text: &str) {
 
 /// Prints a line on stderr, in color where colors are enabled.
 pub fn eprint_colored(color: Color, text: &str) {
+    if is_stderr_plain() {
+        return eprint_line(text);
+    }
     write_error(&paint(color, &escape_for_stderr(text), &io::stderr()));
 }
 

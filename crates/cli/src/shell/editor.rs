@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use command::Color;
 use rookeeper_client::Client;
@@ -11,7 +12,10 @@ use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::highlight::{CmdKind, Highlighter};
 use rustyline::history::FileHistory;
-use rustyline::{Context, Helper, Hinter, Validator};
+use rustyline::{
+    Cmd, ConditionalEventHandler, Context, Event, EventContext, EventHandler, Helper, Hinter,
+    KeyCode, RepeatCount, Validator,
+};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -70,6 +74,28 @@ impl PendingInput {
     }
 }
 
+/// Passes a bracketed paste on as typed keys, so that each of its lines runs. Only a tab stays
+/// text, because a completion could make `delete /a/` name a child.
+#[derive(Default)]
+struct Paste {
+    is_active: AtomicBool,
+}
+
+impl ConditionalEventHandler for Paste {
+    fn handle(&self, event: &Event, _: RepeatCount, _: bool, _: &EventContext<'_>) -> Option<Cmd> {
+        match event.get(0)?.0 {
+            key @ (KeyCode::BracketedPasteStart | KeyCode::BracketedPasteEnd) => {
+                self.is_active.store(key == KeyCode::BracketedPasteStart, Ordering::Relaxed);
+                Some(Cmd::Noop)
+            }
+            KeyCode::Tab if self.is_active.load(Ordering::Relaxed) => {
+                Some(Cmd::Insert(1, "\t".into()))
+            }
+            _ => None,
+        }
+    }
+}
+
 pub(crate) struct Editor {
     editor: rustyline::Editor<ShellHelper, FileHistory>,
     history: Option<PathBuf>,
@@ -83,6 +109,7 @@ impl Editor {
         typed: PendingInput,
     ) -> rustyline::Result<Editor> {
         let mut editor = rustyline::Editor::new()?;
+        editor.bind_sequence(Event::Any, EventHandler::Conditional(Box::new(Paste::default())));
         editor.set_helper(Some(ShellHelper { client, runtime, pending_input: typed.clone() }));
         let history = std::env::home_dir().map(|home| home.join(HISTORY_FILE));
         if let Some(path) = &history {

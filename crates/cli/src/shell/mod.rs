@@ -107,6 +107,9 @@ impl Shell {
         };
 
         let command = shell.invocation.command.clone();
+        if command.first().is_some_and(|name| !commands::is_extension(name)) {
+            command::keep_stderr_plain();
+        }
         if commands::is_help_request(&command) {
             shell.execute(&command);
             return shell.exit_code;

@@ -187,3 +187,48 @@ fn watch_and_edit_commands_work() -> Result<()> {
     );
     Ok(())
 }
+
+#[test]
+fn each_pasted_line_runs() -> Result<()> {
+    let (folder, server) = super::start()?;
+    let mut others = Session::open(server.addr(), 30_000)?;
+
+    // The lines exceed the editor's buffer and the terminal's.
+    for (parent, start, end) in [("/plain", "", ""), ("/bracketed", "\x1b[200~", "\x1b[201~")] {
+        let lines: String = (1..=300).map(|n| format!("create {parent}/{n} é\r")).collect();
+        let mut terminal = Terminal::open(&server, folder.path())?;
+        terminal.send_and_expect(&format!("{start}create {parent}\r{lines}{end}"), " 301] ")?;
+        ensure!(others.children(parent, false)?.len() == 300, "{parent}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_pasted_tab_completes_nothing() -> Result<()> {
+    let (folder, server) = super::start()?;
+    let mut terminal = Terminal::open(&server, folder.path())?;
+    terminal.send_and_expect("\x1b[200~\tcreate /tab\tvalue\r\x1b[201~", "Created /tab\r")?;
+
+    // After the paste, the key completes again.
+    terminal.send_and_expect("", "1] ")?;
+    terminal.send_and_expect("get /ta\t\r", "value")
+}
+
+#[test]
+fn a_command_in_the_arguments_prints_only_apaches_text() -> Result<()> {
+    let (folder, server) = super::start()?;
+    Session::open(server.addr(), 30_000)?.create("/app", b"", CreateMode::Persistent)?;
+    let address = server.addr().to_string();
+    let screen = |command, path| -> Result<String> {
+        let terminal =
+            Terminal::run(&["shell", "-server", &address, command, path], folder.path())?;
+        let pieces = std::iter::from_fn(|| terminal.screen.recv_timeout(TIMEOUT).ok());
+        Ok(String::from_utf8(pieces.flatten().collect())?)
+    };
+
+    let failure = screen("stat", "/none")?;
+    ensure!(failure.contains("\nNode does not exist: /none\r\n"), "{failure:?}");
+    let success = screen("deleteall", "/app")?;
+    ensure!(!success.contains("/app"), "{success:?}");
+    Ok(())
+}

@@ -1,10 +1,9 @@
 //! Commands for the session and the shell itself, such as `connect`, `close` and `quit`.
 
-use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use command::options::ParsedArgs;
-use command::{CommandError, CommandResult, eprint_line, print_line};
+use command::{CommandError, CommandResult, eprint_if_terminal, print_line};
 use ops::PathContext;
 use serde_json::json;
 
@@ -53,8 +52,8 @@ fn is_unverified(schemes: &[&str]) -> bool {
 
 /// Keeps a wrong password from looking signed in. Scripts get the output of Apache's shell.
 fn note_unverified(schemes: &[&str]) {
-    if is_unverified(schemes) && io::stderr().is_terminal() {
-        eprint_line(
+    if is_unverified(schemes) {
+        eprint_if_terminal(
             "note: the password is not verified; a wrong one shows the same user, but matches no ACL",
         );
     }
