@@ -176,9 +176,9 @@ impl Drop for DeferredTermination {
 }
 
 /// Ends the process by the signal itself. After a mere exit code, a shell would continue its loop.
-#[cfg(unix)]
 #[allow(unsafe_code, reason = "rustix has no signal actions")]
-fn terminate_by(signal: Signal) {
+pub fn terminate_by(signal: Signal) -> ! {
+    #[cfg(unix)]
     // SAFETY: no handler is installed, and the calls take only numbers.
     unsafe {
         libc::signal(signal as i32, libc::SIG_DFL);

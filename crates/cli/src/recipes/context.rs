@@ -11,6 +11,7 @@ use formats::escape::escape_field;
 use futures_util::future::join;
 use ops::{CLOSE_TIMEOUT, is_connection_error};
 use platform::process::{JobSignal, JobSignals, ProcessTree};
+use platform::signal::{Signal, terminate_by};
 use rookeeper_client::{Client, ErrorCode, RequestError, State};
 use rookeeper_recipes::{Error, Sessions};
 use tokio::sync::mpsc;
@@ -70,8 +71,15 @@ pub(super) trait RecipeCommand: Sized {
             if self.has_child() { runtime::event_loop() } else { runtime::background_event_loop() };
         let runtime = runtime.map_err(|error| error.with_exit_code(FAILED))?;
 
-        // Dropping the runtime waits for a child's last output to be written.
-        let outcome = runtime.block_on(run_subcommand(&self));
+        let has_sigint = Cell::new(false);
+        let outcome = runtime.block_on(run_subcommand(&self, &has_sigint));
+        // This waits for a child's last output to be written.
+        drop(runtime);
+
+        // A job that succeeds has taken Ctrl-C as input, as a pager does, or has finished its work.
+        if has_sigint.get() && matches!(outcome, Ok(1..)) {
+            terminate_by(Signal::Interrupt);
+        }
         outcome.map(ExitCode::from).map_err(|error| CommandError::unavailable(escape_field(&error)))
     }
 }
@@ -83,26 +91,30 @@ pub(super) struct CommandContext {
     server: String,
     /// Forwards signals to the child command, while one runs.
     child_signals: RefCell<Option<mpsc::Sender<JobSignal>>>,
-    is_interrupted: Cell<bool>,
+    /// True after SIGINT or SIGTERM.
+    must_stop: Cell<bool>,
+    /// True after SIGHUP, which may only make the job reload.
+    has_hangup: Cell<bool>,
     pub(super) has_warned_of_overlap: Cell<bool>,
 }
 
 /// Connects and runs a subcommand. Closes the session afterward, even after an error or a signal,
 /// which releases its ephemeral znodes.
-async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
+async fn run_subcommand(subcommand: &impl RecipeCommand, has_sigint: &Cell<bool>) -> Outcome {
     let mut signals = JobSignals::listen().map_err(to_message)?;
     let Connection { options: connection, acl } = subcommand.connection();
 
     let connecting = connect(connection, subcommand.wait_secs(), subcommand.can_start_offline());
     let sessions = tokio::select! {
         sessions = connecting => sessions?,
-        code = wait_for_fatal_signal(&mut signals, |_| false) => return Ok(code),
+        code = wait_for_fatal_signal(&mut signals, has_sigint, |_| false) => return Ok(code),
     };
     let context = CommandContext {
         sessions: sessions.with_acl(&ops::acl::parse(acl, report)),
         server: connection.server.clone(),
         child_signals: RefCell::default(),
-        is_interrupted: Cell::default(),
+        must_stop: Cell::default(),
+        has_hangup: Cell::default(),
         has_warned_of_overlap: Cell::default(),
     };
 
@@ -110,7 +122,7 @@ async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
     let reporter = join(context.report_disconnects(), context.report_refusal(connection));
     let outcome = tokio::select! {
         biased;
-        code = wait_for_fatal_signal(&mut signals, |it| context.forward_signal(it)) => Ok(code),
+        code = wait_for_fatal_signal(&mut signals, has_sigint, |it| context.forward_signal(it)) => Ok(code),
         outcome = subcommand.execute(&context) => outcome,
         (never, ()) = reporter => match never {},
     };
@@ -126,10 +138,16 @@ async fn run_subcommand(subcommand: &impl RecipeCommand) -> Outcome {
 /// Waits for a signal that `forward` does not take, and returns the exit code for it.
 async fn wait_for_fatal_signal(
     signals: &mut JobSignals,
+    has_sigint: &Cell<bool>,
     forward: impl Fn(JobSignal) -> bool,
 ) -> u8 {
     loop {
-        match signals.recv().await {
+        let signal = signals.recv().await;
+        if signal == JobSignal::Terminating(Signal::Interrupt) {
+            has_sigint.set(true);
+        }
+
+        match signal {
             signal if forward(signal) => {}
             JobSignal::ChildExited => ProcessTree::reap_leftovers(),
             JobSignal::Suspend => JobSignal::suspend(),
@@ -178,8 +196,10 @@ impl CommandContext {
     /// Forwards a signal to the child command. Returns false if none runs, so this process must
     /// exit.
     fn forward_signal(&self, signal: JobSignal) -> bool {
-        if let JobSignal::Terminating(_) = signal {
-            self.is_interrupted.set(true);
+        match signal {
+            JobSignal::Terminating(Signal::HangUp) => self.has_hangup.set(true),
+            JobSignal::Terminating(_) => self.must_stop.set(true),
+            _ => {}
         }
 
         let child = self.child_signals.borrow();
@@ -253,7 +273,7 @@ impl CommandContext {
 
     /// True once a terminating signal has arrived. No new work starts after that.
     pub(super) fn is_interrupted(&self) -> bool {
-        self.is_interrupted.get()
+        self.must_stop.get() || self.has_hangup.get()
     }
 
     /// Runs `once`. If `is_forever`, repeats it until a signal arrives or it returns
@@ -270,9 +290,11 @@ impl CommandContext {
                 Iteration::Last(code) => return Ok(code),
                 Iteration::Done(code) if !is_forever || self.is_interrupted() => return Ok(code),
                 Iteration::Done(code) => code,
-                Iteration::Lost if !is_forever || self.is_interrupted() => return Ok(FAILED),
+                Iteration::Lost if !is_forever || self.must_stop.get() => return Ok(FAILED),
                 // This backoff does not grow, or work would resume late after a long outage.
                 Iteration::Lost => {
+                    // A job that ran on until the loss has taken any SIGHUP as a reload.
+                    self.has_hangup.set(false);
                     tokio::time::sleep(BACKOFF_RANGE[0]).await;
                     continue;
                 }

@@ -82,10 +82,9 @@ impl Register {
     async fn run(&self, context: &CommandContext, services: &Services) -> Outcome {
         super::report_repeated_keys(&self.metadata);
         let registration = services.register(self.instance()?).await.map_err(to_message)?;
-        let code = run_or_wait(context, &self.command, registration.failed()).await?;
-        // Unregister before this process exits.
-        registration.unregister().await.map_err(to_message)?;
-        Ok(code)
+
+        // The instance ends with the session, so the exit code needs no server.
+        run_or_wait(context, &self.command, registration.failed()).await
     }
 
     fn instance(&self) -> Result<ServiceInstance, String> {

@@ -5,6 +5,7 @@
 
 use std::fs;
 use std::net::TcpListener;
+use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::Command;
 use std::thread;
@@ -300,6 +301,103 @@ fn a_killed_script_does_not_leave_its_program_behind() -> Result<()> {
         let successor = trial.spawn_successor(0)?;
         kill_process(read_pid(trial)?, Signal::KILL)?;
         expect_alone(successor)
+    })
+}
+
+/// The program has a session of its own, as under `su`. A change of user clears the parent-death
+/// signal.
+#[test]
+fn a_killed_supervisor_leaves_nothing_of_its_job() -> Result<()> {
+    for_each_row(Row::is_exclusive, |trial| {
+        let job = "(flock -s busy sleep 100 &); setsid flock -s busy sh -c 'echo started; sleep 100'; true";
+        fs::write(trial.folder.path().join("job"), job)?;
+        let holder = trial.spawn_working("--timeout 4", "exec setpriv --pdeathsig clear sh job")?;
+        let successor = trial.spawn_successor(0)?;
+        holder.signal(Signal::KILL)?;
+        expect_alone(successor)
+    })
+}
+
+/// At a terminal, `timeout -s KILL` takes the command too, and orphans what `su` has started.
+#[test]
+fn a_killed_supervisor_leaves_no_orphan_of_its_job() -> Result<()> {
+    for_each_row(Row::is_exclusive, |trial| {
+        let job = "(setsid flock -s busy sh -c 'touch held; sleep 100' &)\n\
+                   until [ -e held ]; do sleep 0.1; done; echo started; sleep 100";
+        fs::write(trial.folder.path().join("job"), job)?;
+        let holder = trial.spawn_working("--timeout 4", "exec sh job")?;
+        let successor = trial.spawn_successor(0)?;
+        holder.signal(Signal::KILL)?;
+        expect_alone(successor)
+    })
+}
+
+#[test]
+fn a_job_that_fails_after_an_interrupt_ends_the_script_too() -> Result<()> {
+    for_each_row(Row::has_job, |trial| {
+        let script = "trap 'exit 1' INT; echo started; while :; do sleep 0.1; done";
+        let process = trial.spawn_working("", script)?;
+        process.signal(Signal::INT)?;
+        expect("signal", &process.finish()?.0.signal(), &Some(Signal::INT.as_raw()))
+    })
+}
+
+/// After a mere exit code, bash would go on with the next line of its script.
+#[test]
+fn an_interrupted_command_dies_of_the_signal() -> Result<()> {
+    for_each_row(
+        |_| true,
+        |trial| {
+            let process = match trial.row.has_job() {
+                true => trial.spawn_working("", "echo started; exec sleep 200")?,
+                false => trial.spawn_waiting("")?,
+            };
+            process.signal(Signal::INT)?;
+
+            expect("signal", &process.finish()?.0.signal(), &Some(Signal::INT.as_raw()))?;
+            expect("ephemerals", &trial.server.metric("zk_ephemerals_count")?, &0)
+        },
+    )
+}
+
+#[test]
+fn a_leader_that_has_reloaded_stands_again() -> Result<()> {
+    for_each_row(
+        |row| row.line == "elect /r",
+        |trial| {
+            let script = "trap 'echo reloaded' HUP; echo started; while :; do sleep 0.1; done";
+            let mut leader = trial.spawn_working("", script)?;
+            leader.signal(Signal::HUP)?;
+            leader.wait_for_line("reloaded")?;
+
+            trial.delete_held_znode()?;
+            leader.wait_for_line("started").map(drop)
+        },
+    )
+}
+
+#[test]
+fn a_job_that_holds_nothing_keeps_its_exit_code_without_a_server() -> Result<()> {
+    for_each_row(
+        |row| matches!(row.evidence, Evidence::Znode(_)),
+        |trial| {
+            let process =
+                trial.spawn_working("", "echo started; until [ -e done ]; do sleep 0.1; done")?;
+            trial.server.kill9()?;
+            fs::write(trial.folder.path().join("done"), "")?;
+            expect("exit code", &process.finish()?.0.code(), &Some(0))
+        },
+    )
+}
+
+#[test]
+fn a_job_without_the_separator_gets_a_hint() -> Result<()> {
+    for_each_row(Row::has_job, |trial| {
+        let words = Vec::from_iter(trial.row.line.split(' ').chain(["echo", "hi"]));
+        let output = Command::new(&trial.binary).args(words).output()?;
+        let text = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.code() == Some(2) && text.contains("add `--`"), "{text}");
+        Ok(())
     })
 }
 

@@ -5,7 +5,7 @@ use std::io;
 use std::process::{Command, ExitCode};
 
 use command::{CommandError, CommandResult, eprint_line};
-use platform::process::run_guarded;
+use platform::process::{ProcessTree, run_guarded};
 
 use super::{NOT_FOUND, NOT_STARTED};
 
@@ -14,14 +14,30 @@ use super::{NOT_FOUND, NOT_STARTED};
 #[derive(clap::Args)]
 pub struct Guarded {
     /// Process id of the parent.
-    parent: u32,
-    #[arg(last = true, required = true)]
+    #[arg(required_unless_present = "kill", requires = "command")]
+    parent: Option<u32>,
+    /// The parent has a watcher for the command and its descendants.
+    #[arg(long)]
+    job: bool,
+    /// Kill this command with its descendants instead. The watcher runs this.
+    #[arg(long, requires = "mark", conflicts_with = "parent")]
+    kill: Option<u32>,
+    /// The mark in the environment of that command's processes.
+    #[arg(long, requires = "kill")]
+    mark: Option<u64>,
+    #[arg(last = true)]
     command: Vec<OsString>,
 }
 
 impl Guarded {
     /// Runs the command, on Unix in place of this process. Returns the exit code.
     pub fn run(&self) -> CommandResult<ExitCode> {
+        if let Some((id, mark)) = self.kill.zip(self.mark) {
+            ProcessTree::kill_abandoned(id, mark);
+            return Ok(ExitCode::SUCCESS);
+        }
+
+        let parent = self.parent.expect("clap requires a parent");
         let (program, arguments) = self.command.split_first().expect("clap requires a command");
         let warn = |error| {
             eprint_line(&format!(
@@ -29,7 +45,7 @@ impl Guarded {
             ));
         };
 
-        let result = run_guarded(self.parent, Command::new(program).args(arguments), warn);
+        let result = run_guarded(parent, Command::new(program).args(arguments), self.job, warn);
         result.map(ExitCode::from).map_err(|error| {
             let code =
                 if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED };

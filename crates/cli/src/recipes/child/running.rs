@@ -31,7 +31,7 @@ impl RunningChild {
         child_io: ChildIo,
     ) -> io::Result<RunningChild> {
         let mut guarded = Command::new(own_program()?);
-        guarded.args(["guarded", &std::process::id().to_string(), "--"]).args(command);
+        guarded.args(["guarded", "--job", &std::process::id().to_string(), "--"]).args(command);
         guarded.envs(environment.iter().map(|(name, value)| (name, value)));
         if child_io.input.is_some() {
             guarded.stdin(Stdio::piped());

@@ -3,6 +3,9 @@
 //! The parent starts a program that calls [`run_guarded`], and holds a [`Guard`] for it. Each
 //! system needs one of the two: Linux has the parent-death signal, Windows has job objects, and on
 //! other systems a watcher process notices that a pipe from the parent has closed.
+//!
+//! A [`ProcessTree`] has the watcher on Linux too. The parent-death signal reaches no descendant,
+//! and a change of user clears it.
 
 mod signals;
 #[cfg_attr(unix, path = "unix.rs")]

@@ -1,6 +1,8 @@
 //! Child processes on Unix.
 
+use std::ffi::OsStr;
 use std::io;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt, parent_id};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
@@ -9,15 +11,30 @@ use rustix::process::{self as system, Pid};
 use crate::signal::Signal;
 use crate::terminal::Stream;
 
+const SHELL: &str = "/bin/sh";
+
+/// False in a minimal container.
+fn has_shell() -> bool {
+    std::path::Path::new(SHELL).exists()
+}
+
 /// Runs `command` in place of this process, unless `parent` has exited already. `warn` is told if
-/// the command may outlive `parent`.
+/// the command may outlive `parent`. The command of a `ProcessTree` `is_job`.
 ///
 /// # Errors
 /// Returns an error if the command cannot be started.
 #[cfg_attr(not(linux), expect(unused_variables, reason = "the guard has the watcher"))]
-pub fn run_guarded(parent: u32, command: &mut Command, warn: fn(io::Error)) -> io::Result<u8> {
+pub fn run_guarded(
+    parent: u32,
+    command: &mut Command,
+    is_job: bool,
+    warn: fn(io::Error),
+) -> io::Result<u8> {
+    // A job's watcher finds the descendants through the command, which must not die first.
     #[cfg(linux)]
-    if let Err(error) = system::set_parent_process_death_signal(Some(system::Signal::KILL)) {
+    if !(is_job && has_shell())
+        && let Err(error) = system::set_parent_process_death_signal(Some(system::Signal::KILL))
+    {
         warn(error.into());
     }
     super::unix_signals::unblock();
@@ -57,7 +74,8 @@ pub(super) fn to_raw(signal: Signal) -> system::Signal {
     system::Signal::from_named_raw(signal as i32).expect("POSIX fixes these numbers")
 }
 
-/// The parent's hold on a guarded child. On Linux, the child dies with the thread that started it.
+/// The parent's hold on a guarded child. Without a watcher, the child dies with the thread that
+/// started it.
 pub struct Guard {
     pub(super) pid: Pid,
     pub(super) watcher: Option<Child>,
@@ -69,15 +87,46 @@ impl Guard {
     /// # Errors
     /// Returns an error, and kills the child, if the watcher cannot be started.
     pub fn new(id: u32) -> io::Result<Guard> {
-        let mut guard =
-            Guard { pid: to_pid(id).ok_or(io::ErrorKind::InvalidInput)?, watcher: None };
+        let mut guard = Guard::unwatched(id)?;
         if !cfg!(linux) {
-            let mut watcher = Command::new("/bin/sh");
-            watcher.args(["-c", &format!("read -r line; kill -KILL {id}")]).process_group(0);
-            watcher.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-            guard.watcher = Some(watcher.spawn().inspect_err(|_| guard.send(Signal::Kill))?);
+            guard.watch(&format!("kill -s KILL {id}"))?;
         }
         Ok(guard)
+    }
+
+    /// Guards a child with its descendants, and its process group if this process has created that.
+    pub(super) fn of_job(id: u32, mark: u64, has_own_group: bool) -> io::Result<Guard> {
+        let mut guard = Guard::unwatched(id)?;
+        if has_shell() {
+            // The shell's `kill` also works if this program has been removed meanwhile.
+            let group = if has_own_group { format!("-{id}") } else { String::new() };
+            guard.watch(&format!(
+                "\"$PROGRAM\" guarded --kill {id} --mark {mark}; kill -s KILL -- {group} {id}"
+            ))?;
+        }
+        Ok(guard)
+    }
+
+    fn unwatched(id: u32) -> io::Result<Guard> {
+        Ok(Guard { pid: to_pid(id).ok_or(io::ErrorKind::InvalidInput)?, watcher: None })
+    }
+
+    /// Runs `action` when this process ends. The watcher is a shell in a group of its own, so that
+    /// it survives a signal to this process's group, or to all processes of this program.
+    fn watch(&mut self, action: &str) -> io::Result<()> {
+        // Linux marks the path of a program that an upgrade has replaced.
+        let program = std::env::current_exe().unwrap_or_default();
+        let bytes = program.as_os_str().as_bytes();
+        let program = OsStr::from_bytes(bytes.strip_suffix(b" (deleted)").unwrap_or(bytes));
+
+        let mut watcher = Command::new(SHELL);
+        watcher.args(["-c", &format!("trap '' HUP INT TERM; read -r line; {action}")]);
+        // With the mark of an enclosing job, that job's watcher could kill this one too early.
+        watcher.env("PROGRAM", program).env_remove(super::unix_tree::MARK_VARIABLE);
+        watcher.process_group(0);
+        watcher.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        self.watcher = Some(watcher.spawn().inspect_err(|_| self.send(Signal::Kill))?);
+        Ok(())
     }
 
     /// Sends a signal to the child, which must not have been waited for.

@@ -4,10 +4,14 @@
 //! job is found by its parent links. On Linux this process is a subreaper, which keeps the links of
 //! orphans. The daemons of earlier jobs are therefore its children too, and are told apart.
 //!
+//! Those links end with this process, and a SIGKILL of its group also takes the command. So the
+//! watcher finds the rest by a mark in their environment, which `su` and `setsid` pass on.
+//!
 //! A job may run this program again, as in `lock /a -- rookeeper lock /b -- job`. That process
 //! passes signals on by itself, so its descendants get only SIGKILL from here.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -28,6 +32,13 @@ const PEEK: WaitIdOptions =
 /// How long a command may take to stop after Ctrl-Z, and how often that is checked.
 const SUSPEND_TIMEOUT: Duration = Duration::from_secs(1);
 const SUSPEND_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// A process that may not be signaled can keep forking.
+const LISTINGS_MAX: usize = 20;
+
+/// The variable that marks the processes of one job. Its value is random, because a process id may
+/// have marked the daemon of an earlier job.
+pub(super) const MARK_VARIABLE: &str = "ROOKEEPER_JOB_MARK";
 
 /// How far below this process a listing goes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -92,8 +103,35 @@ impl ProcessTree {
         let _ = system::set_child_subreaper(Some(system::getpid()));
         let earlier = EarlierProcesses::find();
 
+        let mark = RandomState::new().hash_one(std::process::id());
+        command.env(MARK_VARIABLE, mark.to_string());
+
         let (child, id) = spawn(command)?;
-        Ok((child, ProcessTree { guard: Guard::new(id)?, has_own_group, earlier }))
+        let guard = Guard::of_job(id, mark, has_own_group)?;
+        Ok((child, ProcessTree { guard, has_own_group, earlier }))
+    }
+
+    /// Kills the command `id`, the processes with its `mark`, and their descendants. The watcher of
+    /// a supervisor that is gone calls this.
+    pub fn kill_abandoned(id: u32, mark: u64) {
+        let Some(command) = to_pid(id) else { return };
+
+        // All are stopped first: a process that dies or forks would hide others from the listing.
+        let mut stopped = HashSet::new();
+        for _ in 0..LISTINGS_MAX {
+            let mut found = list_abandoned(command, mark);
+            found.retain(|pid| stopped.insert(*pid));
+            if found.is_empty() {
+                break;
+            }
+            for pid in found {
+                let _ = system::kill_process(pid, system::Signal::STOP);
+            }
+        }
+
+        for pid in stopped {
+            let _ = system::kill_process(pid, system::Signal::KILL);
+        }
     }
 
     /// Sends a signal to all processes, once to each.
@@ -162,7 +200,7 @@ impl ProcessTree {
     /// Reaps orphaned descendants that have exited, so that they do not remain as zombies.
     pub fn reap_orphans(&self) {
         if cfg!(linux) && peek_at_children() == Ok(true) {
-            for pid in list_descendants(Reach::All, |_| true)
+            for pid in list_descendants(Reach::All, |pid| Some(pid) != self.watcher())
                 .into_iter()
                 .filter(|pid| *pid != self.guard.pid)
             {
@@ -185,8 +223,12 @@ impl ProcessTree {
             || !self.descendants_outside(None, Reach::All).is_empty()
     }
 
+    fn watcher(&self) -> Option<Pid> {
+        self.guard.watcher.as_ref().map(Child::id).and_then(to_pid)
+    }
+
     fn descendants_outside(&self, group: Option<Pid>, reach: Reach) -> Vec<Pid> {
-        let watcher = self.guard.watcher.as_ref().map(Child::id).and_then(to_pid);
+        let watcher = self.watcher();
         let is_job =
             |pid| pid == self.guard.pid || Some(pid) != watcher && !self.earlier.contains(pid);
 
@@ -228,6 +270,24 @@ fn reap(pid: Pid) -> bool {
 
 /// Lists the children of this process that `is_wanted` accepts, with their descendants.
 fn list_descendants(reach: Reach, is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
+    list_descendants_of(&[system::getpid()], reach, is_wanted)
+}
+
+/// Lists the command and the processes that have this mark, with their descendants.
+fn list_abandoned(command: Pid, mark: u64) -> Vec<Pid> {
+    let mark = mark.to_string();
+    let has_mark = |id: &u32| {
+        Process(*id).environment().is_ok_and(|all| all.get(MARK_VARIABLE) == Some(&mark))
+    };
+
+    let ids = list_processes().unwrap_or_default().into_iter().map(|(_, id)| id);
+    let mut found: Vec<Pid> = ids.filter(has_mark).filter_map(to_pid).collect();
+    found.push(command);
+    found.extend(list_descendants_of(&found, Reach::All, |_| true));
+    found
+}
+
+fn list_descendants_of(roots: &[Pid], reach: Reach, is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
     let mut children: HashMap<Pid, Vec<Pid>> = HashMap::new();
     for (parent, id) in list_processes().unwrap_or_default() {
         if let Some((parent, pid)) = to_pid(parent).zip(to_pid(id)) {
@@ -235,7 +295,8 @@ fn list_descendants(reach: Reach, is_wanted: impl Fn(Pid) -> bool) -> Vec<Pid> {
         }
     }
 
-    let mut found = children.remove(&system::getpid()).unwrap_or_default();
+    let mut found: Vec<Pid> =
+        roots.iter().filter_map(|root| children.remove(root)).flatten().collect();
     found.retain(|pid| is_wanted(*pid));
     let mut next = 0;
     while let Some(parent) = found.get(next) {

@@ -17,7 +17,12 @@ use crate::windows::{ProcessHandle, ignore_console_events, kill_descendants_on_e
 ///
 /// # Errors
 /// Returns an error if the command cannot be started.
-pub fn run_guarded(parent: u32, command: &mut Command, _warn: fn(io::Error)) -> io::Result<u8> {
+pub fn run_guarded(
+    parent: u32,
+    command: &mut Command,
+    _is_job: bool,
+    _warn: fn(io::Error),
+) -> io::Result<u8> {
     let parent = ProcessHandle::open(parent)?;
     ignore_console_events()?;
     kill_descendants_on_exit()?;
@@ -88,6 +93,9 @@ impl ProcessTree {
         let (child, id) = spawn(command)?;
         Ok((child, ProcessTree(Guard::new(id)?)))
     }
+
+    /// Does nothing, because the job object has ended with its supervisor.
+    pub fn kill_abandoned(_id: u32, _mark: u64) {}
 
     /// Passes on a signal that this process has received. The console has already sent its Ctrl-C
     /// to the child.

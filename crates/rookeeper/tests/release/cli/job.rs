@@ -66,7 +66,11 @@ impl Job {
             wait_for("the command exits", TIMEOUT, || Ok(waitid(WaitId::Pid(pid), options)?));
         let (stdout, stderr) = (read_lossy(&self.stdout), self.stderr());
         let status = status.with_context(|| format!("stdout:\n{stdout}\nstderr:\n{stderr}"))?;
-        Ok(Output { code: status.exit_status(), stdout, stderr })
+
+        // A shell reports 130 for a command that dies of SIGINT.
+        let is_interrupted = status.terminating_signal() == Some(Signal::INT.as_raw());
+        let code = if is_interrupted { Some(130) } else { status.exit_status() };
+        Ok(Output { code, stdout, stderr })
     }
 }
 
