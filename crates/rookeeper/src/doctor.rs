@@ -18,8 +18,6 @@ use server::{DoctorReport, EarlierServer, Origin, Progress};
 
 use self::arguments::Request;
 use self::security::SecurityReport;
-#[cfg(not(target_os = "linux"))]
-use crate::linux_only::image;
 use crate::serve::{configure, configure_existing};
 
 pub(crate) use self::arguments::Arguments;
@@ -30,9 +28,6 @@ const CORRECTIONS: &str = "after 0.2.0, `status` is degraded by an unanswered qu
     applications, and `lock` dies of its job's SIGINT; see docs/reference/upgrade-notes.md";
 
 pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
-    if let Some(exit_code) = image::restart_with_server_flags() {
-        return Ok(exit_code);
-    }
     check(&Request::parse(arguments)?)
 }
 

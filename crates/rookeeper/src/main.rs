@@ -225,7 +225,10 @@ fn run(command: Command) -> CommandResult<ExitCode> {
         Command::Server(arguments) => serve::run(&arguments),
         Command::Ensemble(arguments) => ensemble::run(&arguments),
         Command::Console(arguments) => web_console::run(*arguments),
-        Command::Doctor(arguments) => doctor::run(&arguments),
+        Command::Doctor(arguments) => match image::restart_with_server_flags() {
+            Some(exit_code) => Ok(exit_code),
+            None => doctor::run(&arguments),
+        },
         Command::Recover(command) => recover::run(&command),
         Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
         Command::Bench(command) => bench::run(command),
