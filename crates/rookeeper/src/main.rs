@@ -46,6 +46,7 @@ struct Arguments {
 }
 
 #[derive(Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process has one of them")]
 enum Command {
     /// Run a server.
     ///

@@ -37,7 +37,7 @@ impl Context<'_> {
 
     pub(super) async fn report_ttls(&self) {
         if let Some(notice) = ttl_notice(self.client).await {
-            notify(&notice);
+            notify(notice);
         }
     }
 
