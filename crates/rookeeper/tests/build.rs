@@ -48,10 +48,10 @@ fn the_allocator_has_our_options() -> Result<()> {
     Ok(())
 }
 
-/// The standard library panics if it cannot print the error about the missing folder.
+/// The standard library panics if it cannot print the error of the image's `keytool`.
 #[test]
 fn a_panic_aborts_the_process() -> Result<()> {
-    let script = "TMPDIR=$PWD/missing exec rookeeper server --temporary 2> /dev/full";
+    let script = "exec rookeeper image keytool . -- -unknown 2> /dev/full";
     let status = Workspace::without_server().command(script).status()?;
     assert_eq!(status.signal(), Some(Signal::ABORT.as_raw()), "{status}");
     Ok(())

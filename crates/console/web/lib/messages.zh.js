@@ -164,8 +164,9 @@ export default {
   "start a quorum of both lists, or make them equal": "请让两份列表都达到法定人数，或将它们改为一致",
   "the connection was closed without a response": "连接已关闭，未收到响应",
   "no response within {count} s": "{count} 秒内没有响应",
-  "the port expects TLS, but this client sent plaintext; use --tls or --trust-store, with --key-store if it needs a certificate":
-    "该端口要求 TLS，请使用 --tls 或 --trust-store；如需客户端证书，请加上 --key-store",
+  "the port expects TLS, but this client sent plaintext; {Remedy}": "该端口要求 TLS，{Remedy}",
+  "use --tls or --trust-store, with --key-store if it needs a certificate":
+    "请使用 --tls 或 --trust-store；如需客户端证书，请加上 --key-store",
   "its tree differs from that of {name}: {Evidence}; {Remedy}": "其数据与 {name} 不一致：{Evidence}；{Remedy}",
   "at zxid {zxid} its digest is {ours}, not {theirs}": "在 zxid {zxid} 处摘要为 {ours}，应为 {theirs}",
   "{count} bytes": "{count} 字节",

@@ -271,9 +271,12 @@ fn members_without_client_addresses_are_found_and_disabled_reconfig_is_explained
     }
     ensemble.wait_until_serving(&[1, 2, 3])?;
     let operator = Operator::new(ensemble.addrs(&[1]));
-    assert_eq!(operator.states()?, "follower follower unknown");
+    assert_eq!(operator.states()?, "follower follower follower");
+    operator.expect("list", 0, "and not checked: its client port is a guess")?;
     operator.expect("list", 0, "add the member's client address to --server")?;
-    assert_eq!(Operator::new(ensemble.addrs(&[1, 3])).states()?, "follower follower follower");
+
+    let listed = Operator::new(ensemble.addrs(&[1, 3])).run_with("cluster list", 0, |_| {})?;
+    assert!(listed.contains("3 of 3 voters up") && !listed.contains("not checked"), "{listed}");
     operator.expect("remove 3", 1, "set reconfigEnabled=true")?;
     Ok(())
 }
