@@ -19,6 +19,10 @@ use crate::workspace::{FULL, SEED, target};
 /// Limit for one command. It only catches hangs; each test has a shorter limit of its own.
 const DEADLINE: Duration = Duration::from_secs(60 * 60);
 
+/// The limit with `--full`. The simulator gets little CPU time while the suites run, which takes
+/// over an hour on a slow machine.
+const FULL_DEADLINE: Duration = Duration::from_secs(3 * 60 * 60);
+
 /// The highest nice value.
 const LOWEST_PRIORITY: i32 = 19;
 
@@ -101,7 +105,8 @@ impl<'a> Job<'a> {
         // Results are read from the output, so it must be plain text.
         command.env("CARGO_TERM_COLOR", "never");
         let mut doc_tests = Vec::new();
-        let status = process::run_merged(command, DEADLINE, |line| {
+        let deadline = if self.options.full { FULL_DEADLINE } else { DEADLINE };
+        let status = process::run_merged(command, deadline, |line| {
             if let Some(mut log) = self.log.as_ref() {
                 // The log is a convenience; a full disk fails the step in other ways.
                 let _ = writeln!(log, "{line}");
