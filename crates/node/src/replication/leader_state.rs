@@ -47,6 +47,8 @@ struct PendingSync {
     waiter: SyncWaiter,
     after: Zxid,
     ping_seq: Option<PingSeq>,
+    /// True if it needs no ping.
+    is_confirmed: bool,
 }
 
 /// The most lease replies that may wait. A learner that adds another is disconnected.
@@ -68,6 +70,8 @@ pub(crate) struct LeaderState {
     pub(crate) owners: Owners,
     pub(crate) moves: Moves,
     syncs: VecDeque<PendingSync>,
+    /// True if a `sync` that needs a ping has been queued since the last one.
+    has_unpinged_sync: bool,
     /// The followers that have forwarded a `sync`, and get cumulative COMMITs. ZAB cannot be asked
     /// at the reply: it has already stepped down when the last COMMIT of a hand-over is sent.
     pub(crate) cumulative_followers: BTreeSet<ServerId>,
@@ -166,9 +170,18 @@ impl LeaderState {
     }
 
     pub(crate) fn queue_sync(&mut self, waiter: SyncWaiter, after: Zxid) {
-        // A standalone server cannot be deposed, and ping 0 counts as confirmed from the start.
-        let ping_seq = self.is_standalone.then_some(0);
-        self.syncs.push_back(PendingSync { waiter, after, ping_seq });
+        // A standalone server cannot be deposed.
+        self.push_sync(waiter, after, self.is_standalone);
+    }
+
+    /// Queues a forwarded `sync`, which `is_confirmed` if its sender and the leader are a quorum.
+    pub(crate) fn queue_forwarded_sync(&mut self, from: ServerId, after: Zxid, is_confirmed: bool) {
+        self.push_sync(SyncWaiter::Learner(from), after, is_confirmed);
+    }
+
+    fn push_sync(&mut self, waiter: SyncWaiter, after: Zxid, is_confirmed: bool) {
+        self.has_unpinged_sync |= !is_confirmed;
+        self.syncs.push_back(PendingSync { waiter, after, ping_seq: None, is_confirmed });
     }
 
     pub(crate) fn pending_syncs(&self) -> usize {
@@ -177,12 +190,12 @@ impl LeaderState {
 
     /// True if a `sync` or a lease reply waits for a ping that has not been sent yet.
     pub(crate) fn needs_ping(&self) -> bool {
-        self.syncs.back().is_some_and(|sync| sync.ping_seq.is_none())
-            || self.replies.back().is_some_and(|reply| reply.ping_seq.is_none())
+        self.has_unpinged_sync || self.replies.back().is_some_and(|reply| reply.ping_seq.is_none())
     }
 
     /// Assigns the ping just sent to every `sync` and lease reply that has none.
     pub(crate) fn record_ping(&mut self, ping_seq: PingSeq) {
+        self.has_unpinged_sync = false;
         for sync in self.syncs.iter_mut().rev().take_while(|sync| sync.ping_seq.is_none()) {
             sync.ping_seq = Some(ping_seq);
         }
@@ -204,8 +217,8 @@ impl LeaderState {
             mutant!(SyncSkipsProposals, let is_committed = true);
 
             // A deposed leader would miss the commits of its successor (ZOOKEEPER-1675).
-            let is_confirmed = sync.ping_seq.is_some_and(|ping_seq| ping_seq <= self.confirmed);
-            is_committed && is_confirmed
+            let is_answered = sync.ping_seq.is_some_and(|ping_seq| ping_seq <= self.confirmed);
+            is_committed && (sync.is_confirmed || is_answered)
         };
 
         self.syncs.pop_front_if(is_due).map(|sync| sync.waiter)
@@ -254,6 +267,21 @@ mod tests {
             state.record_confirmed(1);
             assert_eq!(state.pop_completed_sync(Zxid(4 << 32 | 7)).is_some(), is_answered);
         }
+    }
+
+    #[test]
+    fn a_sync_that_its_sender_confirms_does_not_confirm_another() {
+        let mut state = LeaderState::new(Zxid::ZERO, None, Now { mono_ms: 0, wall_ms: 0 });
+        state.queue_forwarded_sync(ServerId(1), Zxid::ZERO, true);
+        assert!(!state.needs_ping() && state.pop_completed_sync(Zxid::ZERO).is_some());
+
+        state.queue_forwarded_sync(ServerId(4), Zxid::ZERO, false);
+        state.queue_forwarded_sync(ServerId(1), Zxid::ZERO, true);
+        assert!(state.needs_ping() && state.pop_completed_sync(Zxid::ZERO).is_none());
+
+        state.record_ping(1);
+        state.record_confirmed(1);
+        assert_eq!(core::iter::from_fn(|| state.pop_completed_sync(Zxid::ZERO)).count(), 2);
     }
 
     #[test]

@@ -30,7 +30,9 @@ impl ServerCore {
                 if member.is_some_and(|member| member.peer.sends_cumulative_commits(from)) {
                     leader.cumulative_followers.insert(from);
                 }
-                leader.queue_sync(SyncWaiter::Learner(from), preparer.last_zxid());
+
+                let is_confirmed = member.is_some_and(|member| member.peer.is_confirmed_by(from));
+                leader.queue_forwarded_sync(from, preparer.last_zxid(), is_confirmed);
             }
             Some(OpCode::CreateSession) => {
                 leader.owners.assign(session, None, (Some(from), None), now.mono_ms);
@@ -126,8 +128,8 @@ impl ServerCore {
         }
     }
 
-    /// Answers each `sync` whose preceding transactions are applied and whose ping a quorum has
-    /// answered.
+    /// Answers each `sync` whose preceding transactions are applied, and for which a quorum has
+    /// confirmed this leader.
     pub(super) fn complete_syncs(&mut self, cx: &mut Context<'_>) {
         let applied = cx.replica.tree.last_zxid();
         while let Some(leader) = self.role.leader_mut()

@@ -1,7 +1,8 @@
 //! Confirmation of leadership by numbered ping rounds, as in Raft's ReadIndex. A learner that
 //! answers a ping still followed this leader when the ping was sent, so replies from a quorum prove
 //! that no other leader was established by then. `sync` waits for that proof, and so does the
-//! rejection of a learner that is [ahead](crate::ahead).
+//! rejection of a learner that is [ahead](crate::ahead). A `sync` that a voter forwards needs no
+//! ping if that voter and the leader are a quorum.
 //!
 //! # Invariants
 //! - The confirmed ping number only rises, and never passes the last ping sent.
@@ -11,6 +12,7 @@ use base::{Capabilities, ServerId, Zxid, mutant};
 
 use super::{Leader, has_quorum};
 use crate::ahead::{Rejection, is_ahead};
+use crate::config::ConfigState;
 use crate::context::Context;
 use crate::contract::{Effect, StepDownReason};
 use crate::history::History;
@@ -26,6 +28,22 @@ impl Leader {
         // The leader alone may be a quorum.
         self.check_ping_quorum(ctx);
         ping_seq
+    }
+
+    /// True if this leader and one follower are a quorum.
+    pub(crate) fn is_quorum_with(
+        &self,
+        follower: ServerId,
+        me: ServerId,
+        config: &ConfigState,
+    ) -> bool {
+        mutant!(SyncUnconfirmed, return true);
+
+        // An oracle's authorization may have expired, and only a ping round checks that.
+        let votes = self.learners.select(|it| !it.is_observer());
+        self.is_leading()
+            && !config.is_oracle_active()
+            && config.is_quorum(|server| server == me || server == follower && votes(server))
     }
 
     pub(super) fn handle_pong<P>(

@@ -350,6 +350,14 @@ impl<P: Clone> Peer<P> {
         self.with_role(now_ms, |role, _, ctx| Some(role.leader_mut()?.confirm_leadership(ctx)))
     }
 
+    /// True if a request that this follower has forwarded confirms the leader, as a ping would. The
+    /// follower still followed when it sent the request, and the two are a quorum. So no later
+    /// epoch was established before that request began. It proves nothing for any other request.
+    #[must_use]
+    pub fn is_confirmed_by(&self, follower: ServerId) -> bool {
+        self.role.leader().is_some_and(|it| it.is_quorum_with(follower, self.me, &self.config))
+    }
+
     /// Handles an event.
     pub fn handle(&mut self, now_ms: i64, input: Input<P>) {
         // The oracle's authorization may have expired since the last input.

@@ -1,7 +1,7 @@
 //! A simulated ensemble as a value, with its possible actions and their results. It records all
 //! committed transactions, and checks that no server contradicts them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::vec::Vec;
 
@@ -77,6 +77,8 @@ pub(super) struct Server {
     link: Option<ServerId>,
     /// The last ping that this leader has sent before a later epoch was established.
     timely_ping: PingSeq,
+    /// The learners that could forward a `sync` to this leader after a later epoch was established.
+    late_learners: BTreeSet<ServerId>,
     /// The last epoch whose acceptance has counted, and for which leader. This survives restarts.
     counted: Option<(Epoch, ServerId)>,
 }
@@ -317,6 +319,7 @@ impl Cluster {
             Action::Propose(id) => self.propose(id),
             Action::Gray(id, fault) => self.inject(id, fault),
         }
+        self.check_forwarded_syncs();
     }
 
     // --- starts, crashes and links
@@ -535,6 +538,25 @@ impl Cluster {
         assert!(!is_late || has_two_histories, "a deposed leader is confirmed: {id:?}");
     }
 
+    /// Asserts what a `sync` without a ping rests on. A learner may forward one in any state, and it
+    /// may arrive at any later time.
+    fn check_forwarded_syncs(&mut self) {
+        let late_link = |(learner, server): (&ServerId, &Fingerprinted<Server>)| {
+            let leader = server.peer.as_ref()?.followed_leader()?;
+            self.is_deposed(leader).then_some((*learner, leader))
+        };
+        let late_links: Vec<_> = self.servers.iter().filter_map(late_link).collect();
+        for (learner, leader) in late_links {
+            self.servers.get_mut(&leader).unwrap().late_learners.insert(learner);
+        }
+
+        for (id, server) in self.servers.iter().filter(|_| !self.was_restored) {
+            let Some(peer) = &server.peer else { continue };
+            let confirming = server.late_learners.iter().find(|it| peer.is_confirmed_by(**it));
+            assert_eq!(confirming, None, "a late sync confirms a deposed leader: {id:?}");
+        }
+    }
+
     fn end_role(&mut self, id: ServerId, cause: Option<ElectionCause>) {
         assert_no_protocol_violation(id, cause);
         let server = &mut **self.servers.get_mut(&id).unwrap();
@@ -547,6 +569,7 @@ impl Cluster {
         }
         self.causes.extend(cause);
         (server.awaited_snapshot, server.timely_ping) = (None, 0);
+        server.late_learners.clear();
         if let Some((written, state)) = server.replaced.take() {
             (server.written, server.state) = (written, state);
             server.disk_ops.retain(|op| !op.is_staged());

@@ -290,3 +290,55 @@ fn a_confirmation_without_a_quorum_is_found() {
     base::plant(Some(base::Mutant::SyncUnconfirmed));
     explore_failover(&SUSPECTED, Budget { leaps: 1, ..IN_ORDER }, &[]);
 }
+
+/// Explores an ensemble whose leader is cut off with one learner, and is replaced by the others.
+fn explore_minority(voters: i64, observers: i64) -> usize {
+    let mut cluster = Cluster::new(voters, observers, FAST);
+    let servers: Vec<_> = (1..=voters + observers).rev().map(ServerId).collect();
+    servers.iter().for_each(|id| cluster.act(Action::Start(*id)));
+    settle(&mut cluster);
+    while cluster.leaders.is_empty() {
+        servers.iter().for_each(|id| cluster.inject(*id, GrayFault::Drift(100)));
+        settle(&mut cluster);
+    }
+
+    // The observer, if there is one, has the highest id.
+    let leader = cluster.leaders.values().next().copied().expect("an epoch is established");
+    let learners: Vec<_> = servers.into_iter().filter(|id| *id != leader).collect();
+    for id in [leader, learners[0]] {
+        cluster.inject(id, GrayFault::Silence);
+    }
+    while cluster.leaders.len() < 2 {
+        learners[1..].iter().for_each(|id| cluster.inject(*id, GrayFault::Drift(100)));
+        settle(&mut cluster);
+    }
+
+    explore(cluster, Budget { proposals: 1, losses: 1, ..IN_ORDER })
+}
+
+#[test]
+fn a_minority_confirms_no_forwarded_sync() {
+    for (voters, observers) in [(5, 0), (3, 1)] {
+        let states = explore_minority(voters, observers);
+        assert!(states > 20, "{states}");
+    }
+}
+
+#[cfg(rookeeper_mutants)]
+#[test]
+#[should_panic = "a late sync confirms a deposed leader"]
+fn a_sync_that_a_minority_confirms_is_found() {
+    base::plant(Some(base::Mutant::SyncUnconfirmed));
+    explore_minority(5, 0);
+}
+
+#[test]
+fn one_follower_confirms_its_sync_among_three_voters() {
+    let cluster = established();
+    let leader = cluster.leaders.values().next().expect("an epoch is established");
+    let peer = cluster.servers[leader].peer.as_ref().expect("the leader runs");
+
+    let confirming = (1..=4).map(ServerId).filter(|id| peer.is_confirmed_by(*id));
+    let followers = (1..=3).map(ServerId).filter(|id| id != leader);
+    assert!(confirming.eq(followers));
+}
