@@ -1,30 +1,35 @@
 //! Detects periods of light write load, in which snapshots are taken earlier.
 
-/// How long the load must stay light before the log counts as idle.
-const IDLE_MS: i64 = 1000;
-
-/// Bytes that may be logged in that time: about a thousand typical writes.
-const IDLE_BYTES: u64 = 256 << 10;
+/// The load is heavy if it logs more than this within [`WINDOW_MS`]: about a thousand typical
+/// writes a second.
+const WINDOW_BYTES: u64 = 256 << 10;
+const WINDOW_MS: i64 = 1000;
 
 /// Detects whether the log is nearly idle.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct IdleDetector {
-    /// The start of the current window, and the bytes logged in it, at most [`IDLE_BYTES`].
+    /// The start of the current window, and the bytes logged in it, at most [`WINDOW_BYTES`].
     since_ms: i64,
     bytes: u64,
+    /// When the load was last heavy.
+    busy_ms: i64,
 }
 
 impl IdleDetector {
     /// Records a write at the monotonic time `now_ms`.
     pub(crate) fn record_write(&mut self, bytes: u64, now_ms: i64) {
         self.bytes += bytes;
-        if self.bytes > IDLE_BYTES {
-            *self = IdleDetector { since_ms: now_ms, bytes: 0 };
+        if self.bytes > WINDOW_BYTES {
+            let is_heavy = now_ms - self.since_ms < WINDOW_MS;
+            let busy_ms = if is_heavy { now_ms } else { self.busy_ms };
+            *self = IdleDetector { since_ms: now_ms, bytes: 0, busy_ms };
         }
     }
 
-    pub(crate) fn is_idle(&self, now_ms: i64) -> bool {
-        now_ms - self.since_ms >= IDLE_MS
+    /// True if the load has been light for `delay_ms`.
+    pub(crate) fn is_idle(&self, delay_ms: u64, now_ms: i64) -> bool {
+        // The write that has filled a window may be the first of a burst.
+        now_ms - self.since_ms >= WINDOW_MS && now_ms - self.busy_ms >= delay_ms.cast_signed()
     }
 }
 
@@ -36,8 +41,15 @@ mod tests {
         let mut detector = IdleDetector::default();
         (0..10_000).any(|now_ms| {
             detector.record_write(bytes_per_ms, now_ms);
-            detector.is_idle(now_ms)
+            detector.is_idle(5000, now_ms)
         })
+    }
+
+    #[test]
+    fn the_delay_counts_from_the_end_of_a_burst() {
+        let mut detector = IdleDetector::default();
+        (0..100).for_each(|now_ms| detector.record_write(1 << 20, now_ms));
+        assert!(!detector.is_idle(5000, 5098) && detector.is_idle(5000, 5099));
     }
 
     #[test]

@@ -350,11 +350,11 @@ impl DiskWorker {
     }
 
     fn is_snapshot_due(&self, now_ms: i64) -> bool {
-        if self.idle.is_some_and(|idle| idle.is_idle(now_ms)) {
+        let (txns, bytes) = self.since_snapshot;
+        if self.idle.is_some_and(|idle| idle.is_idle(self.policy.idle_delay_ms(bytes), now_ms)) {
             return self.is_snapshot_due_when_idle();
         }
 
-        let (txns, bytes) = self.since_snapshot;
         self.policy.is_due(txns, bytes)
     }
 

@@ -30,8 +30,8 @@ use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Summary};
 use crate::net::tls::stream::DeferEncryption;
 
-/// Idle time after which a snapshot is taken, if enough has been logged.
-const IDLE_SNAPSHOT_DELAY: Duration = Duration::from_secs(1);
+/// How often an idle disk thread checks whether a snapshot is due, once enough has been logged.
+const IDLE_SNAPSHOT_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How often an idle disk thread checks whether a requested snapshot can start.
 const SNAPSHOT_REQUEST_INTERVAL: Duration = Duration::from_millis(20);
@@ -130,7 +130,7 @@ impl DiskThread {
         while work.is_none() && worker.is_snapshot_due_when_idle() && !self.driver.log.is_closed() {
             // Take the snapshot even if no more writes arrive; otherwise a restart has much to
             // replay.
-            work = self.driver.log.take(Some(IDLE_SNAPSHOT_DELAY));
+            work = self.driver.log.take(Some(IDLE_SNAPSHOT_INTERVAL));
             if work.is_none() {
                 worker.snapshot_or_roll(self)?;
             }
