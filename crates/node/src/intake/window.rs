@@ -13,8 +13,9 @@ use crate::settings::WindowLimits;
 /// The queuing delay that the window aims at.
 const QUEUE_MS: u64 = 5;
 
-/// While the window is full, the unloaded round trip is measured again after this many of them, but
-/// within this range. That leaves the pipeline almost idle for two round trips.
+/// The unloaded round trip is measured again once the window has been full for this many of them,
+/// but within this range. That leaves the pipeline almost idle for two round trips, which a short
+/// burst must not pay.
 const PROBE_ROUND_TRIPS: u64 = 100;
 const PROBE_INTERVAL_MS: (u64, u64) = (1000, 10_000);
 
@@ -34,6 +35,7 @@ pub(super) struct Window {
     answered: u64,
     answered_ms: i64,
     timed: Option<TimedRequest>,
+    /// The least latency since the last probe, or since the first request.
     round_trip_ms: u64,
     probe: Probe,
 }
@@ -41,8 +43,8 @@ pub(super) struct Window {
 /// The measurement of the unloaded round trip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Probe {
-    /// It is due at this time.
-    Waiting(i64),
+    /// It is due once the window has been full for this many more milliseconds.
+    Waiting(u64),
     /// The requests in flight complete first.
     Draining,
     /// The timed request runs alone.
@@ -57,6 +59,8 @@ struct TimedRequest {
     /// The window's counters just before the request.
     started: u64,
     completed: u64,
+    /// True if the window has been full since it started.
+    was_full: bool,
 }
 
 impl Window {
@@ -70,8 +74,8 @@ impl Window {
             answered: 0,
             answered_ms: 0,
             timed: None,
-            round_trip_ms: 0,
-            probe: Probe::Waiting(0),
+            round_trip_ms: u64::MAX,
+            probe: Probe::Waiting(PROBE_INTERVAL_MS.0),
         }
     }
 
@@ -100,20 +104,21 @@ impl Window {
     /// Records a request that is now in flight.
     pub(super) fn record_started(&mut self, cost: usize, now_ms: i64) {
         let cost = cost as u64;
+        let is_full = self.in_flight() + cost >= self.size;
         self.probe = match self.probe {
-            Probe::Waiting(due_ms) if due_ms <= now_ms && self.in_flight() + cost >= self.size => {
-                Probe::Draining
-            }
+            Probe::Waiting(0) if is_full => Probe::Draining,
             Probe::Draining if self.in_flight() == 0 => Probe::Timing,
             Probe::Waiting(_) | Probe::Draining | Probe::Timing => self.probe,
         };
 
-        self.timed.get_or_insert(TimedRequest {
+        let timed = self.timed.get_or_insert(TimedRequest {
             cost,
             started_at_ms: now_ms,
             started: self.started,
             completed: self.completed,
+            was_full: false,
         });
+        timed.was_full |= is_full;
         self.started += cost;
     }
 
@@ -131,16 +136,21 @@ impl Window {
         };
 
         let latency_ms = (now_ms - timed.started_at_ms).max(1).unsigned_abs();
-        self.record_round_trip(latency_ms.saturating_sub(timed.cost / COST_PER_MS), now_ms);
+        if let Probe::Waiting(left_ms) = &mut self.probe
+            && timed.was_full
+        {
+            *left_ms = left_ms.saturating_sub(latency_ms);
+        }
+
+        self.record_round_trip(latency_ms.saturating_sub(timed.cost / COST_PER_MS));
         self.resize(self.completed - timed.completed, latency_ms);
     }
 
     /// Only a probe can raise the round trip, because any other sample may include queuing.
-    fn record_round_trip(&mut self, sample_ms: u64, now_ms: i64) {
+    fn record_round_trip(&mut self, sample_ms: u64) {
         if self.probe == Probe::Timing {
             let (min_ms, max_ms) = PROBE_INTERVAL_MS;
-            let interval_ms = (PROBE_ROUND_TRIPS * sample_ms).clamp(min_ms, max_ms);
-            self.probe = Probe::Waiting(now_ms + interval_ms.cast_signed());
+            self.probe = Probe::Waiting((PROBE_ROUND_TRIPS * sample_ms).clamp(min_ms, max_ms));
             self.round_trip_ms = sample_ms;
         }
         self.round_trip_ms = self.round_trip_ms.min(sample_ms);
@@ -201,6 +211,22 @@ mod tests {
             assert!(percent >= 95 && latency_ms <= 220, "{percent}% at {latency_ms} ms");
             let (_, latency_ms) = saturate(cost, |ms| if ms < 30_000 { 100 } else { 1 });
             assert!(latency_ms <= 10, "{latency_ms} ms");
+        }
+    }
+
+    #[test]
+    fn bursts_on_a_long_link_never_wait_for_a_probe() {
+        let mut window = Window::new(WindowLimits::DEFAULT);
+        for start_ms in [0, 60_000, 120_000] {
+            // The burst fills the window, and one completion must make room for the next request.
+            let mut count = 0;
+            while window.has_room(start_ms) {
+                window.record_started(100, start_ms);
+                count += 1;
+            }
+            window.update((count - 2) * 100, start_ms + 80);
+            assert!(window.has_room(start_ms + 80), "the burst at {start_ms} ms waits");
+            window.update(0, start_ms + 80);
         }
     }
 
