@@ -119,6 +119,7 @@ mod tests {
             body,
             offset: 0,
             received_ms: 0,
+            reserved_bytes: 0,
         }))
     }
 

@@ -126,6 +126,9 @@ impl<E> Engine<E> {
     pub fn update_backpressure(&mut self, inbox: &Inbox<E>, shell: &mut impl Shell<Event = E>) {
         self.shared.backpressure.set_waiting(self.core.waiting());
 
+        let longest_value_bytes = self.shared.replica.read().tree.longest_value_bytes();
+        self.shared.backpressure.set_longest_value_bytes(longest_value_bytes);
+
         let unsynced_bytes = self.shared.disk_queue.lock().bytes();
         self.core.set_log_behind(self.shared.backpressure.is_overloaded_by(unsynced_bytes));
 

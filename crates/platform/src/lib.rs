@@ -10,6 +10,7 @@
 //! - `host`, `memory`: the machine, the user, and the memory limit.
 //! - `socket`, `local_socket`: options that tokio lacks, and Unix sockets that name their peer.
 //! - `signal`, `terminal`: signals and the standard streams.
+//! - `timer`: a timer that wakes an idle process only once.
 //! - `windows`: safe wrappers of Win32 calls.
 
 pub mod file;
@@ -20,6 +21,7 @@ pub mod process;
 pub mod signal;
 pub mod socket;
 pub mod terminal;
+pub mod timer;
 #[cfg(windows)]
 mod windows;
 

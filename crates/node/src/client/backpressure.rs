@@ -60,6 +60,8 @@ pub struct Backpressure {
     requests: AtomicUsize,
     bytes: AtomicUsize,
     large_bytes: AtomicUsize,
+    reserved_bytes: AtomicUsize,
+    longest_value_bytes: AtomicUsize,
     waiting: AtomicUsize,
     delayed: AtomicUsize,
     is_memory_short: AtomicBool,
@@ -74,6 +76,8 @@ impl Backpressure {
             requests: 0.into(),
             bytes: 0.into(),
             large_bytes: 0.into(),
+            reserved_bytes: 0.into(),
+            longest_value_bytes: usize::MAX.into(),
             waiting: 0.into(),
             delayed: 0.into(),
             is_memory_short: false.into(),
@@ -141,6 +145,29 @@ impl Backpressure {
     /// Sets [`Backpressure::is_memory_short`], and returns its previous value.
     pub fn set_memory_short(&self, is_short: bool) -> bool {
         self.is_memory_short.swap(is_short, Ordering::Relaxed)
+    }
+
+    /// What the requests in flight take of the shares of all connections.
+    pub fn reserved_bytes(&self) -> usize {
+        self.reserved_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn reserve(&self, bytes: usize) {
+        self.reserved_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    pub(super) fn release_reserved(&self, bytes: usize) {
+        self.reserved_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    /// An upper bound on the values in the tree, as of the core's last turn.
+    pub(super) fn longest_value_bytes(&self) -> usize {
+        self.longest_value_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Publishes [`Tree::longest_value_bytes`](tree::Tree::longest_value_bytes).
+    pub fn set_longest_value_bytes(&self, bytes: usize) {
+        self.longest_value_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn is_large(&self, bytes: usize) -> bool {

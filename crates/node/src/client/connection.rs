@@ -7,6 +7,8 @@
 //!
 //! # Invariants
 //! - Backpressure is applied by not processing input. The shell then stops reading the socket.
+//! - No request is started while the connection's unsent output and its reservations exceed its
+//!   share. The last one may be of any size.
 //! - A connection that has processed all its input holds no buffer.
 //! - Each turn has a cost budget, so that one connection cannot starve the others on its thread.
 //! - Until a connection has an identity of a required scheme, only its auth and SASL packets are
@@ -34,8 +36,8 @@ use super::host::{
 use super::keeper::WideRequests;
 use super::limited::{Limiter, Selection};
 use super::pause::Withheld;
-use super::queued_reads::{QUEUED_READS_MAX, QueuedReads};
-use super::read::{ReadContext, is_read};
+use super::read::ReadContext;
+use super::reservation::LargestWrite;
 use super::session::Handshake;
 use super::state::ConnectionState;
 use super::wrong_protocol::WrongProtocol;
@@ -112,7 +114,7 @@ pub struct ClientConnection {
     consumed: usize,
     /// True if `input` may contain complete frames.
     pub(super) has_backlog: bool,
-    queued_reads: QueuedReads,
+    pub(super) largest_write: LargestWrite,
     pub(super) budget: u16,
     is_short_turn: bool,
 }
@@ -144,7 +146,7 @@ impl ClientConnection {
             input: Vec::new(),
             consumed: 0,
             has_backlog: false,
-            queued_reads: QueuedReads::default(),
+            largest_write: LargestWrite::default(),
             budget: 0,
             is_short_turn: false,
         }
@@ -280,27 +282,26 @@ impl ClientConnection {
     }
 
     pub(super) fn can_read(&self, host: &impl ConnectionHost) -> bool {
-        let is_ready = match self.stage {
+        match self.stage {
             Stage::AwaitingHandshake => true,
             Stage::Serving => self.has_room(host),
             Stage::Connecting | Stage::Closing => false,
-        };
-        is_ready && !host.is_outbox_full()
+        }
     }
 
     fn has_room(&self, host: &impl ConnectionHost) -> bool {
         let in_flight = self.state.gate.in_flight();
         if in_flight == 0 {
             // Each connection may have one request in flight, so no load shuts a client out.
-            return true;
+            return !host.is_at_share(0);
         }
 
-        let queued_reads = self.queued_reads.among(in_flight).total();
+        // A further write would force the core to answer the deferred reads.
         in_flight < IN_FLIGHT_MAX
             && !self.state.is_awaiting_share()
-            && queued_reads < QUEUED_READS_MAX
-            && host.has_room_for_replies(queued_reads.into())
+            && !self.state.has_deferred_reads()
             && !self.state.backpressure.is_over_soft_limit()
+            && !host.is_at_share(self.state.reserved_bytes())
     }
 
     pub(super) fn spend(&mut self, cost: usize) {
@@ -520,8 +521,6 @@ impl ClientConnection {
                     return Err(ClientError::TooLarge(bytes));
                 }
 
-                self.count_queued_reads(op, input.rest());
-
                 let request = ClientInput::Requested {
                     conn: self.state.id,
                     xid,
@@ -529,6 +528,7 @@ impl ClientConnection {
                     body: batch.last(bytes),
                     offset: batch.offset + (batch.end - payload.len()) as u64,
                     received_ms: batch.received_ms,
+                    reserved_bytes: self.reserve(op, input.rest(), host),
                 };
                 self.submit(request, host);
                 Ok(())
@@ -540,17 +540,6 @@ impl ClientConnection {
                 self.close(None, host);
                 Ok(())
             }
-        }
-    }
-
-    /// Adds a request that is about to be submitted to the bound on the queued reads.
-    #[inline]
-    fn count_queued_reads(&mut self, op: OpCode, body: &[u8]) {
-        self.queued_reads = self.queued_reads.among(self.state.gate.in_flight());
-        if op == OpCode::KeeperMultiRead {
-            self.queued_reads.batched += self.count_batched_reads(body);
-        } else {
-            self.queued_reads.single += u16::from(is_read(op));
         }
     }
 }

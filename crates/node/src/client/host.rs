@@ -15,6 +15,7 @@ use super::direct_reads::DirectReads;
 use super::session::Handshake;
 use super::state::ConnectionState;
 use super::wrong_protocol::WrongProtocol;
+use crate::replica::Replica;
 
 /// The shell's services for one connection, lent for the duration of one call.
 pub trait ConnectionHost {
@@ -39,17 +40,24 @@ pub trait ConnectionHost {
     /// Closes the connection once its outbox is sent.
     fn close(&mut self, error: Option<ClientError<'_>>);
 
-    /// True if the client must read its pending output before more of its requests are read.
-    fn is_outbox_full(&self) -> bool;
+    /// Runs `work` under the replica's read lock.
+    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R;
+
+    /// True if the unsent output and this many more bytes exceed the connection's share.
+    fn is_at_share(&self, reserved_bytes: usize) -> bool;
+
+    /// True if the socket has been full for long enough to show that the client does not read.
+    fn is_lagging(&self) -> bool {
+        self.is_at_share(0)
+    }
+
+    /// Queues [`Input::OutboxDrained`](crate::Input::OutboxDrained) for the core. A shell whose
+    /// outboxes are never full is never called.
+    fn report_outbox_drained(&mut self) {}
 
     /// How many bytes have arrived from the client, and have not been read.
     fn unread_bytes(&self) -> usize {
         0
-    }
-
-    /// True if memory allows this many replies of unknown size at once.
-    fn has_room_for_replies(&self, _replies: usize) -> bool {
-        true
     }
 
     /// Answers the four-letter word that a connection's first bytes may start with.
@@ -213,6 +221,8 @@ pub enum ClientInput {
         offset: u64,
         /// Arrival time on the monotonic clock, in milliseconds.
         received_ms: i64,
+        /// What the request takes of the connection's share until it is answered.
+        reserved_bytes: u32,
     },
     /// The connection has closed.
     Disconnected {

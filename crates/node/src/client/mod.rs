@@ -3,6 +3,7 @@
 //! On a connection's own task:
 //! - `connection`, `auth/`, `pause`: framing, the handshake, authentication and backpressure.
 //! - `direct_reads`: the fast path for reads.
+//! - `reservation`: what any other request takes of the connection's share.
 //! - `limited/`: the protocol under client limits.
 //! - `host`: what a connection needs from the shell.
 //!
@@ -30,10 +31,10 @@ pub(crate) mod keeper;
 mod limited;
 mod pause;
 mod read;
+mod reservation;
 mod wrong_protocol;
 
 mod queue;
-mod queued_reads;
 mod reply;
 mod sink;
 mod slow;
@@ -56,6 +57,7 @@ pub use pause::{Pause, Polled, Step};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta, Totals};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, refused_multi, write_outcome};
+pub use reservation::OUTPUT_SHARE_BYTES_MAX;
 pub use session::Handshake;
 pub use sink::{Admission, ClientWrite, Completion, ForcedClose, Monitor, RejectedReconfig, Sink};
 pub(crate) use slow::first_path;

@@ -22,7 +22,7 @@ pub enum Pause {
     NotServing,
     /// The connection has used up its turn, and others go first.
     TurnEnded,
-    /// Too many requests are in flight, on this connection or on the server.
+    /// Too many requests or bytes are in flight, on this connection or on the server.
     TooManyInFlight,
     /// Its requests wait in the core for their share.
     AwaitingShare,
@@ -92,6 +92,10 @@ impl ClientConnection {
     /// ends a pause wakes the connection's task.
     #[inline]
     pub fn poll_step(&mut self, host: &mut impl LimitHost) -> Polled {
+        if self.state.has_deferred_reads() && !host.is_at_share(0) && self.state.begin_resuming() {
+            host.report_outbox_drained();
+        }
+
         let mut polled = if !self.has_budget() {
             self.next_step(Some(Pause::TurnEnded))
         } else if host.limits_version() == 0 {
@@ -176,7 +180,7 @@ impl ClientConnection {
     pub(super) fn explain_pause(&self, host: &impl ConnectionHost) -> Pause {
         if self.stage != Stage::Serving {
             Pause::NotServing
-        } else if host.is_outbox_full() {
+        } else if host.is_at_share(0) {
             Pause::OutboxFull
         } else if self.state.is_awaiting_share() {
             Pause::AwaitingShare

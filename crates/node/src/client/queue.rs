@@ -21,6 +21,8 @@ pub(crate) struct RequestMeta {
     pub(crate) received_ms: i64,
     /// How long it has waited until the core started it.
     pub(crate) queued_ms: u32,
+    /// What it takes of its connection's share.
+    pub(crate) reserved_bytes: u32,
 }
 
 impl RequestMeta {
@@ -141,13 +143,30 @@ pub(crate) struct Totals {
     pub(crate) bulk_cost: usize,
 }
 
-/// The unanswered requests of one connection, in arrival order. The front always waits for a commit
-/// or for the leader: other requests are answered as soon as they reach it.
+impl Totals {
+    fn add(&mut self, request: &PendingRequest) {
+        self.load.requests += 1;
+        self.load.bytes += request.held_bytes();
+        self.bulk_cost += request.bulk_cost();
+    }
+
+    fn remove(&mut self, request: &PendingRequest) {
+        self.load.requests -= 1;
+        self.load.bytes -= request.held_bytes();
+        self.bulk_cost -= request.bulk_cost();
+    }
+}
+
+/// The unanswered requests of one connection, in arrival order. The front waits for a commit or for
+/// the leader. In a queue without a write, it may also be a read that is *deferred* until the outbox
+/// has room. Other requests are answered as soon as they reach the front.
 #[derive(Default)]
 pub(crate) struct RequestQueue {
     pending: VecDeque<PendingRequest>,
     /// The number of requests at the front whose reads are prefetched.
     prefetched: usize,
+    /// The number of requests at the front that the totals leave out.
+    deferred: usize,
 }
 
 impl RequestQueue {
@@ -156,9 +175,7 @@ impl RequestQueue {
     }
 
     pub(crate) fn push(&mut self, queued: PendingRequest, totals: &mut Totals) {
-        totals.load.requests += 1;
-        totals.load.bytes += queued.held_bytes();
-        totals.bulk_cost += queued.bulk_cost();
+        totals.add(&queued);
 
         if self.pending.capacity() == 0 {
             // Most connections never have two requests in flight.
@@ -171,10 +188,27 @@ impl RequestQueue {
         let queued = self.pending.pop_front()?;
         self.prefetched = self.prefetched.saturating_sub(1);
 
-        totals.load.requests -= 1;
-        totals.load.bytes -= queued.held_bytes();
-        totals.bulk_cost -= queued.bulk_cost();
+        if self.deferred > 0 {
+            self.deferred -= 1;
+        } else {
+            totals.remove(&queued);
+        }
         Some(queued)
+    }
+
+    /// Takes all requests out of the totals. They wait for their own client, and would otherwise
+    /// keep the room in the window from all others.
+    pub(crate) fn defer(&mut self, totals: &mut Totals) {
+        for request in self.pending.range(self.deferred..) {
+            totals.remove(request);
+            self.deferred += 1;
+        }
+    }
+
+    /// True if a write is in flight, or will be under the next leader.
+    pub(crate) fn has_write(&self) -> bool {
+        let is_held = |request: &PendingRequest| matches!(request, PendingRequest::Held(..));
+        self.pending.iter().any(|request| request.write_in_flight().is_some() || is_held(request))
     }
 
     pub(crate) fn front(&self) -> Option<&PendingRequest> {

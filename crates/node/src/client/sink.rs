@@ -75,6 +75,15 @@ pub trait Sink: Monitor {
     /// Appends to the connection's outbox. Does nothing if the connection is closed.
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>));
 
+    /// Appends replies to reads, and returns true. If the outbox is at its share, it does that only
+    /// if `is_forced`, and the replies then count toward the limits of slow clients.
+    fn append_reads(
+        &mut self,
+        conn: ConnId,
+        is_forced: bool,
+        write: &mut dyn FnMut(&mut Vec<u8>),
+    ) -> bool;
+
     /// Has the connection's outbox sent, whose output was withheld.
     fn flush(&mut self, conn: ConnId);
 

@@ -57,6 +57,12 @@ pub struct ConnectionState {
     has_withheld: AtomicBool,
     /// Bytes of this connection's large requests in flight.
     large_bytes: AtomicUsize,
+    /// What its requests in flight take of its share.
+    reserved_bytes: AtomicUsize,
+    /// True while the core answers no more of its reads, because the outbox is at its share.
+    has_deferred_reads: AtomicBool,
+    /// True from the task's report that the outbox has room until the core has handled it.
+    is_resuming: AtomicBool,
 }
 
 impl ConnectionState {
@@ -84,6 +90,9 @@ impl ConnectionState {
             lease_until_ms: AtomicI64::new(NO_LEASE),
             has_withheld: AtomicBool::new(false),
             large_bytes: AtomicUsize::new(0),
+            reserved_bytes: AtomicUsize::new(0),
+            has_deferred_reads: AtomicBool::new(false),
+            is_resuming: AtomicBool::new(false),
         }
     }
 
@@ -230,6 +239,46 @@ impl ConnectionState {
         self.is_closed.load(Ordering::Relaxed)
     }
 
+    /// True while reads wait for room in the outbox. The shell must then wake the connection's task
+    /// after each flush.
+    pub fn has_deferred_reads(&self) -> bool {
+        self.has_deferred_reads.load(Ordering::SeqCst)
+    }
+
+    /// Only the core may call it.
+    pub(crate) fn set_deferred_reads(&self, has_deferred_reads: bool) {
+        if has_deferred_reads != self.has_deferred_reads() {
+            self.has_deferred_reads.store(has_deferred_reads, Ordering::SeqCst);
+        }
+    }
+
+    /// Returns true unless the core has yet to handle an earlier report of room in the outbox.
+    pub(super) fn begin_resuming(&self) -> bool {
+        !self.is_resuming.swap(true, Ordering::SeqCst)
+    }
+
+    pub(crate) fn end_resuming(&self) {
+        self.is_resuming.store(false, Ordering::SeqCst);
+    }
+
+    pub(super) fn reserved_bytes(&self) -> usize {
+        self.reserved_bytes.load(Ordering::SeqCst)
+    }
+
+    /// Charges a request to the connection's share.
+    pub(super) fn reserve(&self, bytes: u32) {
+        self.reserved_bytes.fetch_add(bytes as usize, Ordering::SeqCst);
+        self.backpressure.reserve(bytes as usize);
+    }
+
+    /// Undoes [`ConnectionState::reserve`] for a request that has been answered.
+    pub(crate) fn release_reserved(&self, bytes: u32) {
+        if bytes > 0 {
+            self.reserved_bytes.fetch_sub(bytes as usize, Ordering::SeqCst);
+            self.backpressure.release_reserved(bytes as usize);
+        }
+    }
+
     /// Charges a request to the large-request budget. Returns false if it does not fit.
     pub(crate) fn try_charge(&self, bytes: usize) -> bool {
         if !self.backpressure.is_large(bytes) {
@@ -256,6 +305,7 @@ impl Drop for ConnectionState {
     fn drop(&mut self) {
         // Requests that were dropped with the connection would otherwise keep their budget forever.
         self.backpressure.release_large(*self.large_bytes.get_mut());
+        self.backpressure.release_reserved(*self.reserved_bytes.get_mut());
     }
 }
 

@@ -140,6 +140,7 @@ impl Connection {
     pub(crate) fn complete(&self, sink: &mut dyn Sink, meta: RequestMeta, zxid: Zxid, err: i32) {
         let RequestMeta { xid, op, bytes, received_ms, .. } = meta;
         self.state.discharge(bytes);
+        self.state.release_reserved(meta.reserved_bytes);
         sink.on_completed(self.state.id, Completion { xid, op, zxid, err, bytes, received_ms });
     }
 }

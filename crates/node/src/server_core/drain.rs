@@ -1,4 +1,10 @@
 //! Answers the requests that need no transaction, once they are at the front of their queue.
+//!
+//! A reply can be longer than its reservation, if another client has changed the znode meanwhile.
+//! So reads are *deferred* while their connection's outbox is at its share.
+//!
+//! # Invariant
+//! A queue with a write has no deferred read, so a read never sees its session's later write.
 
 use tree::ConnId;
 use wire::path;
@@ -35,15 +41,36 @@ impl ServerCore {
     }
 
     /// Answers the requests at the front of the connection's queue, up to the next pending write or
-    /// `sync`.
+    /// `sync`, or until the outbox is at its share.
     pub(super) fn drain_requests(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        self.drain(cx, conn, false);
+    }
+
+    /// Answers the deferred reads, however full the outbox is.
+    #[cold]
+    pub(super) fn answer_deferred_reads(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        self.drain(cx, conn, true);
+    }
+
+    pub(super) fn handle_outbox_drained(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        if let Some(connection) = self.connections.get(conn) {
+            connection.state.end_resuming();
+            self.drain_requests(cx, conn);
+        }
+    }
+
+    fn drain(&mut self, cx: &mut Context<'_>, conn: ConnId, mut is_forced: bool) {
         let Some((connection, totals)) = self.connections.get_mut(conn) else { return };
         let zxid = cx.replica.tree.last_zxid();
 
         while let Some(front) = connection.requests.front() {
             match front {
                 PendingRequest::Read(..) => {
-                    answer_reads(cx, &self.settings, connection, totals);
+                    let has_room = answer_reads(cx, &self.settings, connection, totals, is_forced);
+                    if !has_room && !connection.requests.has_write() {
+                        return defer_reads(cx, connection, totals);
+                    }
+                    is_forced |= !has_room;
                     continue;
                 }
                 PendingRequest::Rejected(meta, code) => {
@@ -60,23 +87,39 @@ impl ServerCore {
                 PendingRequest::Write(..)
                 | PendingRequest::Forwarded(..)
                 | PendingRequest::Held(..)
-                | PendingRequest::Sync(..) => return,
+                | PendingRequest::Sync(..) => break,
             }
             connection.requests.pop(totals);
         }
+
+        connection.state.set_deferred_reads(false);
     }
 }
 
-/// Answers a run of the reads at the front of the queue, and removes them.
+/// Leaves the requests in their queue until the connection's task reports room in the outbox.
+#[cold]
+fn defer_reads(cx: &mut Context<'_>, connection: &mut Connection, totals: &mut Totals) {
+    connection.requests.defer(totals);
+    connection.state.set_deferred_reads(true);
+
+    // A flush wakes the task, which may otherwise wait only for input.
+    cx.sink.flush(connection.state.id);
+}
+
+/// Answers a run of the reads at the front of the queue, and removes them. Returns false if the
+/// outbox has no room.
 fn answer_reads(
     cx: &mut Context<'_>,
     settings: &Settings,
     connection: &mut Connection,
     totals: &mut Totals,
-) {
+    is_forced: bool,
+) -> bool {
     connection.requests.prefetch_reads(&cx.replica.tree);
     let mut answers = [Answer::default(); RUN_READS_MAX];
-    let count = append_replies(cx, settings, connection, &mut answers);
+    let Some(count) = append_replies(cx, settings, connection, is_forced, &mut answers) else {
+        return false;
+    };
 
     // A closed outbox takes no reply, and the read must still leave the queue.
     for answer in &answers[..count.max(1)] {
@@ -95,20 +138,22 @@ fn answer_reads(
             cx.sink.on_slow_request(connection.state.id, &SlowRequest { path, ..slow });
         }
     }
+    true
 }
 
-/// Appends the replies to a run of reads, and returns their number.
+/// Appends the replies to a run of reads, and returns their number; `None` if there is no room.
 fn append_replies(
     cx: &mut Context<'_>,
     settings: &Settings,
     connection: &Connection,
+    is_forced: bool,
     answers: &mut [Answer],
-) -> usize {
+) -> Option<usize> {
     let Connection { state, session, identities, requests, .. } = connection;
     let context = ReadContext::new(settings, state, *session, identities);
 
     let mut count = 0;
-    cx.sink.append(state.id, &mut |out| {
+    let has_room = cx.sink.append_reads(state.id, is_forced, &mut |out| {
         let end = out.len() + RUN_BYTES_MAX;
         for ((meta, body), answer) in requests.leading_reads().zip(answers.iter_mut()) {
             let before = out.len();
@@ -124,5 +169,5 @@ fn append_replies(
         // As in `Connection::append_reply`, this needs the outbox's lock.
         state.gate.leave_many(count);
     });
-    count
+    has_room.then_some(count)
 }

@@ -100,6 +100,7 @@ impl ServerCore {
             bulk_cost: 0,
             received_ms: cx.now.mono_ms,
             queued_ms: 0,
+            reserved_bytes: 0,
         };
         self.sessions.track(session, timeout_ms, cx.now.mono_ms);
 

@@ -45,7 +45,7 @@ mod transfer;
 use alloc::boxed::Box;
 
 use base::{Now, ServerId, Zxid};
-use tree::Tree;
+use tree::{ConnId, Tree};
 use zab::{LogPosition, Packet};
 
 use crate::client::{ClientInput, Connections, KeeperOffer, Sink};
@@ -64,6 +64,9 @@ use crate::settings::Settings;
 pub enum Input {
     /// An event on a client connection.
     Client(ClientInput),
+    /// The outbox of a connection with deferred reads has room again. Unlike a [`ClientInput`], it
+    /// does not wait for the connection's earlier requests to start.
+    OutboxDrained(ConnId),
     /// An input from another server, for a member.
     Peer(PeerInput),
     /// The log is durable up to this position.
@@ -183,6 +186,7 @@ impl ServerCore {
                 ),
             ) => return self.handle_peer_input(cx, input),
             Input::Peer(input) => self.handle_peer_input(cx, input),
+            Input::OutboxDrained(conn) => self.handle_outbox_drained(cx, conn),
             Input::Persisted(position) => {
                 self.replication.handle_persisted(&mut self.role, cx.now, position);
             }

@@ -84,11 +84,18 @@ impl ServerCore {
                     connection.append_reply(cx.sink, &mut |_| {});
                 }
             }
-            ClientInput::Requested { conn, xid, op, body, received_ms, .. } => {
+            ClientInput::Requested { conn, xid, op, body, received_ms, reserved_bytes, .. } => {
                 let queued_ms = u32::try_from(cx.now.mono_ms - received_ms).unwrap_or(0);
                 let bulk_cost = bulk_cost.try_into().unwrap_or(u16::MAX);
-                let meta =
-                    RequestMeta { xid, op, bytes: body.len(), bulk_cost, received_ms, queued_ms };
+                let meta = RequestMeta {
+                    xid,
+                    op,
+                    bytes: body.len(),
+                    bulk_cost,
+                    received_ms,
+                    queued_ms,
+                    reserved_bytes,
+                };
                 let request = ClientRequest { conn, meta, body };
                 self.handle_request(cx, request, refusal);
             }
@@ -117,7 +124,12 @@ impl ServerCore {
             return;
         }
 
+        // A deferred read must not see this write, so it cannot wait for its client any longer.
         let meta = request.meta;
+        if meta.op.is_write() && connection.requests.has_ready() {
+            self.answer_deferred_reads(cx, request.conn);
+        }
+
         if refusal == Some(Refusal::TooLate) {
             self.reject_request(cx, &request, ErrorCode::ThrottledOp);
         } else if refusal == Some(Refusal::LacksMemory) {

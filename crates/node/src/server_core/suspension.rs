@@ -173,6 +173,9 @@ impl ServerCore {
         for pending in connection.requests.take_all(totals) {
             self.restart_request(cx, conn, session, pending);
         }
+
+        // Deferred reads are back in the totals, and must leave them again.
+        self.drain_requests(cx, conn);
     }
 
     /// Puts a request of a held connection back into its queue, and starts it if it needs a leader.

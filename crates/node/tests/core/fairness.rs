@@ -15,7 +15,7 @@ const LARGE: usize = 900_000;
 const HEAVY: ConnId = ConnId(1);
 const OTHER: ConnId = ConnId(2);
 
-fn with_connections(count: u64) -> Harness {
+pub fn with_connections(count: u64) -> Harness {
     let settings = Settings { window: WindowLimits::DEFAULT, ..settings() };
     let mut harness = Harness::new(settings, Options::default());
     for conn in (1..=count).map(ConnId) {
@@ -25,13 +25,13 @@ fn with_connections(count: u64) -> Harness {
     harness
 }
 
-fn encoded<'a>(record: &impl Record<'a>) -> Vec<u8> {
+pub fn encoded<'a>(record: &impl Record<'a>) -> Vec<u8> {
     let mut body = Vec::new();
     record.write(&mut body);
     body
 }
 
-fn set(harness: &mut Harness, conn: ConnId, bytes: usize, times: usize) {
+pub fn set(harness: &mut Harness, conn: ConnId, bytes: usize, times: usize) {
     let body =
         encoded(&SetDataRequest { path: "/".into(), data: Some(&vec![0; bytes]), version: -1 });
     (0..times).for_each(|_| send(harness, conn, OpCode::SetData, body.clone()));

@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod closing;
+mod deferred_reads;
 mod fairness;
 mod model;
 mod random;

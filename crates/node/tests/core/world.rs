@@ -72,6 +72,8 @@ pub struct Client {
     pub identities: Arc<[Id<'static>]>,
     pub outbox: Vec<u8>,
     pub is_open: bool,
+    /// The outbox is full above this size.
+    pub share_bytes: usize,
 }
 
 impl Client {
@@ -122,6 +124,20 @@ impl Sink for Clients {
                 "the gate is left with the answer"
             );
         }
+    }
+
+    fn append_reads(
+        &mut self,
+        conn: ConnId,
+        is_forced: bool,
+        write: &mut dyn FnMut(&mut Vec<u8>),
+    ) -> bool {
+        let is_full = self.open(conn).is_some_and(|it| it.outbox.len() > it.share_bytes);
+        if is_full && !is_forced {
+            return false;
+        }
+        self.append(conn, write);
+        true
     }
 
     fn close(&mut self, conn: ConnId) {
@@ -193,6 +209,7 @@ impl Harness {
             identities: identities.clone(),
             outbox: Vec::new(),
             is_open: true,
+            share_bytes: usize::MAX,
         };
         self.clients.0.insert(conn, client);
         ClientInput::Connected { state, identities, handshake }
@@ -222,6 +239,7 @@ impl Harness {
                 body,
                 offset,
                 received_ms,
+                reserved_bytes: 0,
             });
         }
         let context = ReadContext::new(

@@ -200,6 +200,7 @@ impl ScriptRunner {
             op,
             body: Default::default(),
             offset: u64::MAX,
+            reserved_bytes: 0,
             received_ms,
         });
     }

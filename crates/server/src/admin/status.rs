@@ -446,7 +446,7 @@ fn outstanding(driver: &Driver) -> u64 {
 fn connection(client: &ConnectionHandle, is_requester: bool) -> ConnectionView {
     let (sent, is_blocked, is_full) = {
         let outbox = client.outbox.lock();
-        (outbox.packets, outbox.unsent_bytes() > 0, outbox.is_full())
+        (outbox.packets, outbox.unsent_bytes() > 0, outbox.is_at_share(0))
     };
 
     let stats = client.stats.lock();

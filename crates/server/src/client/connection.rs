@@ -223,7 +223,7 @@ impl Connection {
         if polled.has_probed {
             // A client gives up a silent connection after the same time.
             let timeout_ms = self.client.state.timeout_ms().unsigned_abs() / 3 * 2;
-            // Without this, the probes end when the outbox is full.
+            // Without this, the probes end once the client lags.
             let _ = self.transport.set_user_timeout(timeout_ms);
         }
         if polled.has_output {
@@ -263,7 +263,7 @@ impl Connection {
         }
 
         if outbox.is_open() {
-            if outbox.is_full() {
+            if outbox.is_at_share(0) {
                 drop(outbox);
                 return self.poll_stalled(cx).map(|()| Flushed::Ended);
             }
@@ -341,7 +341,6 @@ impl Connection {
         }
 
         let len = partial.first_chunk().map_or(0, |len| u32::from_be_bytes(*len));
-        memory.output.record_length(len as usize);
         let missing = (size_of::<u32>() + len as usize).saturating_sub(partial.len());
 
         if self.permit.is_none()

@@ -9,7 +9,7 @@ use base::SessionId;
 use inspect::member_report::{Directories, MemberReport, Question};
 use node::{
     ClientError, ClientInput, Completion, ConnectionEvent, ConnectionHost, DirectReads, Handshake,
-    Input, LARGE_REQUEST_BYTES, SaslExchange, SaslStep, ServerMode, WordMatch,
+    Input, LARGE_REQUEST_BYTES, Replica, SaslExchange, SaslStep, ServerMode, WordMatch,
 };
 use wire::OpCode;
 
@@ -29,6 +29,9 @@ use crate::runtime::random_seed;
 
 /// Capacity reserved for the replies to a batch of small reads.
 const BATCH_BYTES: usize = 4 << 10;
+
+/// Unsent output above this size shows that the client does not read.
+const LAGGING_BYTES: usize = 1 << 20;
 
 /// What a connection's protocol sees of the server during one call.
 pub(crate) struct Host<'c> {
@@ -161,6 +164,7 @@ impl ConnectionHost for Host<'_> {
             }
         });
 
+        outbox.allow_unsent();
         *reply_bytes = outbox.unsent_bytes().saturating_sub(unsent_before);
         stats.received += count;
         recorder.direct_reads_answered(count);
@@ -226,12 +230,21 @@ impl ConnectionHost for Host<'_> {
         self.client.outbox.lock().unread_input_bytes().try_into().unwrap_or(usize::MAX)
     }
 
-    fn is_outbox_full(&self) -> bool {
-        self.client.outbox.lock().is_full()
+    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R {
+        work(&self.context.driver.shared.replica.read())
     }
 
-    fn has_room_for_replies(&self, replies: usize) -> bool {
-        self.context.driver.memory.output.has_room_for(replies)
+    fn is_at_share(&self, reserved_bytes: usize) -> bool {
+        self.client.outbox.lock().is_at_share(reserved_bytes)
+    }
+
+    fn is_lagging(&self) -> bool {
+        self.client.outbox.lock().unsent_bytes() > LAGGING_BYTES
+    }
+
+    fn report_outbox_drained(&mut self) {
+        let input = Input::OutboxDrained(self.client.state.id);
+        self.worker.enqueue(&self.context.driver, Message::Core(input));
     }
 
     fn answer_word(&mut self, bytes: &[u8]) -> WordMatch {

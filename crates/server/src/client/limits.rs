@@ -1,6 +1,6 @@
 //! The services that a connection's client limits need.
 
-use node::{ConnectionHost, LimitEvent, LimitHost, LimitTable, Replica};
+use node::{ConnectionHost, LimitEvent, LimitHost, LimitTable};
 
 use crate::client::host::Host;
 use crate::metrics::Refusal;
@@ -19,10 +19,6 @@ impl LimitHost for Host<'_> {
 
     fn with_limits<R>(&self, work: impl FnOnce(&mut LimitTable) -> R) -> R {
         work(&mut self.limits().table.lock())
-    }
-
-    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R {
-        work(&self.context.driver.shared.replica.read())
     }
 
     fn take_reply_bytes(&mut self) -> usize {

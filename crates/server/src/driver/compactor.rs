@@ -47,7 +47,7 @@ struct Pass {
 }
 
 impl Compactor {
-    /// Starts a compaction if one is due. Call it periodically, with no lock held.
+    /// Starts a compaction if one is due. Call it after each measurement, with no lock held.
     pub(crate) fn check(&mut self, driver: &Arc<Driver>) {
         if let Some(finished) = self.running.take_if(|running| running.is_finished()) {
             self.last = finished.join().ok();
@@ -66,7 +66,7 @@ impl Compactor {
 
     fn is_due(&mut self, driver: &Driver) -> bool {
         let memory = &driver.memory;
-        let Some(used_bytes) = memory.used_bytes() else { return false };
+        let Some(used_bytes) = memory.measured_bytes() else { return false };
 
         let replica = driver.shared.replica.read();
         let zxid = replica.tree.last_zxid();

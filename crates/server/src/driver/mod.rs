@@ -57,6 +57,7 @@ use self::sessions::{Directory, LogTimes};
 pub(crate) use self::sessions::{WriterQueue, WriterTracker};
 use self::shell::{Connections, DriverShell};
 use self::state_log::StateLog;
+use self::timer::TickSchedule;
 use self::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::clock::Clock;
@@ -152,13 +153,11 @@ pub(crate) struct Driver {
     pub(crate) slow_log: SlowLog,
     pub(crate) memory: Memory,
     pub(crate) restore: restore::RestoreSlot,
-    next_timeout_ms: AtomicI64,
+    pub(crate) ticks: TickSchedule,
     /// When the core last ran its timers, on the monotonic clock.
     pub(crate) ticked_at_ms: AtomicI64,
     /// Set when a change triggers watches, and cleared by the keepalive thread.
     pub(crate) has_progress: AtomicBool,
-    /// Notified when the core's next timeout moves earlier.
-    pub(crate) timer_changed: Notify,
     /// The mode, for tasks that read it without the lock or wait for it to change.
     pub(crate) mode: watch::Sender<ServerMode>,
     /// The connections to other members; `None` if standalone.
@@ -203,10 +202,9 @@ impl Driver {
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,
             restore: restore::RestoreSlot::default(),
-            next_timeout_ms: AtomicI64::new(0),
+            ticks: TickSchedule::default(),
             ticked_at_ms: AtomicI64::new(clock.mono_ms()),
             has_progress: AtomicBool::new(false),
-            timer_changed: Notify::new(),
             mode,
             links,
         }
@@ -215,11 +213,6 @@ impl Driver {
     /// The server's id, for the log; `None` if standalone.
     pub(crate) fn myid(&self) -> Option<i64> {
         self.links.as_ref().map(|links| links.me.0)
-    }
-
-    /// The monotonic time at which the core next needs a tick.
-    pub(crate) fn next_timeout_ms(&self) -> i64 {
-        self.next_timeout_ms.load(Ordering::Relaxed)
     }
 
     /// Queues messages for the core, and handles them unless another thread holds the lock.
@@ -345,14 +338,7 @@ impl Driver {
         count_pending_changes(recorder, before, prepared, engine.core.pending_changes());
 
         engine.update_backpressure(&self.inbox, shell);
-        self.set_next_timeout(engine.core.poll_timeout().unwrap_or(i64::MAX));
-    }
-
-    /// Wakes the timer task only for an earlier timeout, which it would otherwise sleep through.
-    fn set_next_timeout(&self, timeout_ms: i64) {
-        if timeout_ms < self.next_timeout_ms.swap(timeout_ms, Ordering::Relaxed) {
-            self.timer_changed.notify_one();
-        }
+        self.ticks.set_timeout(engine.core.poll_timeout().unwrap_or(i64::MAX));
     }
 }
 

@@ -178,6 +178,31 @@ impl Sink for DriverShell<'_> {
         }
     }
 
+    fn append_reads(
+        &mut self,
+        conn: ConnId,
+        is_forced: bool,
+        write: &mut dyn FnMut(&mut Vec<u8>),
+    ) -> bool {
+        let Some(client) = self.clients.get(&conn) else { return true };
+        let mut outbox = client.outbox.lock();
+
+        let is_within_share = !outbox.is_at_share(0);
+        if !is_within_share && !is_forced {
+            return false;
+        }
+
+        let was_open = outbox.append(self.recorder, write);
+        if is_within_share {
+            outbox.allow_unsent();
+        }
+
+        if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
+            self.dirty.push(client.clone());
+        }
+        true
+    }
+
     fn on_established(&mut self, conn: ConnId) {
         if let Some(client) = self.clients.get(&conn) {
             let session = client.state.session();

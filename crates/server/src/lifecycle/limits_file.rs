@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use crate::config::{LimitsPlace, ServerConfig, limits_file};
 use crate::driver::Driver;
 use crate::net::client_limits::ClientLimits;
-use crate::runtime::{Stage, closing, single_threaded};
+use crate::runtime::Stage;
 
 /// A change takes effect once two consecutive reads agree, so that a writer can finish.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -50,14 +50,19 @@ impl LimitsFile {
     pub(super) fn spawn_reloader(
         mut self,
         driver: &Arc<Driver>,
-        mut stage: watch::Receiver<Stage>,
+        stage: watch::Receiver<Stage>,
     ) -> io::Result<()> {
-        let runtime = single_threaded()?;
         // A strong reference would keep the data directory locked after the server has stopped.
         let driver = Arc::downgrade(driver);
 
-        let reloading = async move {
-            while tokio::time::timeout(POLL_INTERVAL, closing(&mut stage)).await.is_err() {
+        let reload_until_closing = move || {
+            loop {
+                thread::sleep(POLL_INTERVAL);
+                let is_dropped = stage.has_changed().is_err();
+                if is_dropped || *stage.borrow() >= Stage::Closing {
+                    return;
+                }
+
                 if self.reload()
                     && let Some(driver) = driver.upgrade()
                 {
@@ -68,10 +73,7 @@ impl LimitsFile {
             }
         };
 
-        thread::Builder::new()
-            .name("limits".into())
-            .spawn(move || runtime.block_on(reloading))
-            .map(drop)
+        thread::Builder::new().name("limits".into()).spawn(reload_until_closing).map(drop)
     }
 
     fn log_loaded(&self) {

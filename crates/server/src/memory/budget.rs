@@ -19,12 +19,13 @@ impl MemoryBudget {
     pub(crate) const IN_FLIGHT_HARD: MemoryBudget = MemoryBudget(16, 256);
     /// Requests that wait for a client limit. Beyond half of it, the oldest ones can fail.
     pub(crate) const DELAYED_REQUESTS: MemoryBudget = MemoryBudget(16, 256);
-    /// Unsent replies and events of slow clients. Beyond it, slow clients are disconnected.
-    pub(crate) const SLOW_CLIENT_OUTPUT: MemoryBudget = MemoryBudget(8, 512);
-    /// All unsent replies and events. Beyond it, the clients that have lagged longest are
+    /// The pool of the connections' shares, while that much memory is free. Slow clients may have
+    /// as much unsent beyond their shares, and are then disconnected.
+    pub(crate) const CLIENT_OUTPUT: MemoryBudget = MemoryBudget(8, 512);
+    /// All unsent replies and events. Beyond it, the clients that have not read for longest are
     /// disconnected, however little they lag.
     pub(crate) const TOTAL_OUTPUT: MemoryBudget = MemoryBudget(4, UNLIMITED);
-    /// All unsent replies and events, while the memory is exhausted.
+    /// All unsent replies and events, while the memory is exhausted. Also the smallest pool.
     pub(crate) const OUTPUT_UNDER_PRESSURE: MemoryBudget = MemoryBudget(64, UNLIMITED);
     /// Watches on paths that have no znode.
     pub(crate) const MISSING_PATH_WATCHES: MemoryBudget = MemoryBudget(8, UNLIMITED);

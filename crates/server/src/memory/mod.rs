@@ -13,7 +13,7 @@ mod limit;
 mod output;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use node::Backpressure;
 
@@ -62,6 +62,8 @@ pub(crate) fn guaranteed_sessions() -> usize {
 pub(crate) struct Memory {
     limit_bytes: usize,
     gauge: &'static platform::memory::RssGauge,
+    /// The usage at the last [`Memory::measure`]; 0 if it is unknown.
+    measured_bytes: AtomicUsize,
     /// Holds the flag that memory is short.
     backpressure: Arc<Backpressure>,
     /// True while memory is exhausted and the connections exceed their guaranteed number.
@@ -84,8 +86,9 @@ impl Memory {
             gauge: &GAUGE,
             has_excess_connections: false.into(),
             has_excess_sessions: false.into(),
+            measured_bytes: 0.into(),
+            output: OutputBudget::new(MemoryBudget::CLIENT_OUTPUT.bytes(), backpressure.clone()),
             backpressure,
-            output: OutputBudget::new(MemoryBudget::SLOW_CLIENT_OUTPUT.bytes()),
             input: InputBudget::new(MemoryBudget::PARTIAL_REQUESTS.bytes()),
         }
     }
@@ -115,8 +118,26 @@ impl Memory {
             headroom::purge();
             used_bytes = self.used_bytes().unwrap_or(used_bytes);
         }
+
+        self.measured_bytes.store(used_bytes, Ordering::Relaxed);
         self.record_usage(lasting(used_bytes), self.percent_max());
+        self.resize_output_pool(used_bytes);
         used_bytes > self.critical_bytes()
+    }
+
+    /// The usage at the last [`Memory::measure`], if the system reports it.
+    pub(crate) fn measured_bytes(&self) -> Option<usize> {
+        Some(self.measured_bytes.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
+    }
+
+    /// Lends the connections only memory that is free, so that a client with many unread replies
+    /// does not get the writes of all others refused.
+    fn resize_output_pool(&self, used_bytes: usize) {
+        let other_bytes = used_bytes.saturating_sub(self.output.bytes());
+        let free_bytes = (self.limit_bytes / 100 * COMPACTION_PERCENT).saturating_sub(other_bytes);
+
+        let pool_bytes = free_bytes.max(MemoryBudget::OUTPUT_UNDER_PRESSURE.bytes());
+        self.output.set_pool_bytes(pool_bytes.min(MemoryBudget::CLIENT_OUTPUT.bytes()));
     }
 
     /// True if a server that has just started would refuse writes at this usage.

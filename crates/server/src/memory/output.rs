@@ -1,29 +1,45 @@
-//! Accounts for replies and events that clients have not read yet, and decides when a slow client
-//! is disconnected.
+//! Accounts for replies and events that clients have not read yet. It gives each connection its
+//! share, and decides when a slow client is disconnected.
+//!
+//! The shares come from one pool, as with dynamic thresholds in a switch's shared buffer: a
+//! connection may hold a multiple of what is still free. So one connection alone gets most of the
+//! pool, many get equal parts, and one that does not read always leaves some to the others.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+use node::{Backpressure, OUTPUT_SHARE_BYTES_MAX};
 
 use super::{MIB, UNCOUNTED_BYTES};
 
-/// Unsent bytes above which a client is slow. A client that only exceeded the pause threshold by
-/// one reply stays below it.
+/// The share of a connection when the pool is used up.
+const SHARE_BYTES_MIN: usize = MIB / 4;
+
+/// A share is this many times the free part of the pool, so one connection can take three quarters.
+const SHARE_FACTOR: usize = 3;
+
+/// A client is slow if it has this much unsent, beside the replies that were within its share.
 const SLOW_CLIENT_BYTES: usize = 3 * MIB;
 
-/// Unsent bytes above which a client is always disconnected. Its watch events cannot be dropped,
-/// and memory is shared.
+/// A client that has read nothing for this long does not count as reading.
+const STALL_TIME: Duration = Duration::from_secs(1);
+
+/// A slow client with this much is always disconnected. Its watch events cannot be dropped, and
+/// memory is shared.
 const CLIENT_BYTES_MAX: usize = 160 * MIB;
 
 /// The unsent output of all clients.
 #[derive(Clone, Debug)]
 pub(crate) struct OutputBudget(Arc<Totals>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Totals {
     bytes: AtomicUsize,
-    /// Size of the largest reply or request so far.
-    longest: AtomicUsize,
+    /// The size of the pool, which the unsent output and the reservations take from.
+    pool_bytes: AtomicUsize,
+    /// Holds the reservations.
+    backpressure: Arc<Backpressure>,
     /// The limit and the totals for slow clients.
     slow_bytes_max: usize,
     slow_bytes: AtomicUsize,
@@ -37,36 +53,39 @@ pub(crate) struct OutputUsage {
     bytes: usize,
     /// The part of `bytes` that counts against the limits of slow clients.
     backlog: usize,
-    /// The longest reply since the client last caught up; `None` if no reply is exempt.
-    long_reply: Option<u32>,
     since: Option<Instant>,
 }
 
 impl OutputBudget {
-    /// Creates a budget in which all slow clients together may have `slow_bytes_max` unsent.
-    pub(crate) fn new(slow_bytes_max: usize) -> OutputBudget {
-        OutputBudget(Arc::new(Totals { slow_bytes_max, ..Totals::default() }))
+    /// Creates a budget in which all slow clients together may have `slow_bytes_max` unsent. The
+    /// pool starts with the same size.
+    pub(crate) fn new(slow_bytes_max: usize, backpressure: Arc<Backpressure>) -> OutputBudget {
+        OutputBudget(Arc::new(Totals {
+            bytes: 0.into(),
+            pool_bytes: slow_bytes_max.into(),
+            backpressure,
+            slow_bytes_max,
+            slow_bytes: 0.into(),
+            slow_clients: 0.into(),
+        }))
     }
 
     pub(crate) fn register(&self) -> OutputUsage {
-        OutputUsage { total: self.clone(), bytes: 0, backlog: 0, long_reply: None, since: None }
+        OutputUsage { total: self.clone(), bytes: 0, backlog: 0, since: None }
     }
 
-    /// Records a size that future replies may reach.
-    pub(crate) fn record_length(&self, bytes: usize) {
-        if bytes > UNCOUNTED_BYTES && bytes > self.0.longest.load(Ordering::Relaxed) {
-            self.0.longest.fetch_max(bytes, Ordering::Relaxed);
-        }
-    }
-
-    /// True if this many replies of the largest size seen could be sent at once without getting the
-    /// client disconnected.
-    pub(crate) fn has_room_for(&self, replies: usize) -> bool {
-        replies * self.0.longest.load(Ordering::Relaxed).min(MIB) <= self.0.slow_bytes_max / 2
+    pub(crate) fn set_pool_bytes(&self, bytes: usize) {
+        self.0.pool_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn bytes(&self) -> usize {
         self.0.bytes.load(Ordering::Relaxed)
+    }
+
+    fn share_bytes(&self) -> usize {
+        let used_bytes = self.bytes() + self.0.backpressure.reserved_bytes();
+        let free_bytes = self.0.pool_bytes.load(Ordering::Relaxed).saturating_sub(used_bytes);
+        (SHARE_FACTOR * free_bytes).min(OUTPUT_SHARE_BYTES_MAX)
     }
 }
 
@@ -75,31 +94,31 @@ fn beyond(floor: usize, bytes: usize) -> usize {
 }
 
 impl OutputUsage {
-    /// Exempts one reply at a time from the limits of slow clients. One of Keeper's can exceed them
-    /// before the client could read any of it (C-219). The limit on all output still applies.
-    pub(crate) fn allow_long_reply(&mut self) {
-        self.long_reply = Some(0);
+    /// True if this many unsent and reserved bytes exceed the client's share.
+    pub(crate) fn exceeds_share(&self, bytes: usize) -> bool {
+        bytes > SHARE_BYTES_MIN && bytes > self.total.share_bytes()
     }
 
-    /// Records the size of output that was appended at once.
-    pub(crate) fn record_reply(&mut self, bytes: usize) {
-        self.total.record_length(bytes);
-        if bytes > SLOW_CLIENT_BYTES && self.long_reply.is_some() {
-            self.long_reply = self.long_reply.max(bytes.try_into().ok());
-            self.set(self.bytes + bytes);
-        }
-    }
-
-    /// Updates the client's unsent bytes.
+    /// Updates the client's unsent bytes. What they have grown by makes the client slow.
     pub(crate) fn set(&mut self, bytes: usize) {
+        let allowed_bytes = self.bytes - self.backlog;
+        self.update(bytes, allowed_bytes);
+    }
+
+    /// Updates the client's unsent bytes after a reply that began within its share. They do not
+    /// make it slow, because it could not yet read that reply, however long it is (C-219). The
+    /// limit on all output still applies.
+    pub(crate) fn allow(&mut self, bytes: usize) {
+        self.update(bytes, bytes);
+    }
+
+    fn update(&mut self, bytes: usize, allowed_bytes: usize) {
         let old = self.bytes;
         let new = beyond(UNCOUNTED_BYTES, bytes);
-        if new == old {
+        let backlog = new.saturating_sub(allowed_bytes);
+        if new == old && backlog == self.backlog {
             return;
         }
-
-        self.long_reply = self.long_reply.map(|it| if new > 0 { it } else { 0 });
-        let backlog = new.saturating_sub(self.long_reply.unwrap_or(0) as usize);
 
         let recount = |sum: &AtomicUsize, of: fn(usize) -> usize| {
             sum.fetch_add(of(backlog).wrapping_sub(of(self.backlog)), Ordering::Relaxed)
@@ -111,12 +130,19 @@ impl OutputUsage {
 
         self.bytes = new;
         self.backlog = backlog;
-        self.since = (new > 0).then(|| self.since.unwrap_or_else(Instant::now));
+        self.since =
+            (new > 0).then(|| self.since.filter(|_| new >= old).unwrap_or_else(Instant::now));
     }
 
-    /// When the client began to lag, if it does.
+    /// Since when the client has had unsent output, and has read none of it.
     pub(crate) fn since(&self) -> Option<Instant> {
         self.since
+    }
+
+    /// True if the client has as much unsent as a slow one, even if it asked for that, and is not
+    /// reading.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.bytes > SLOW_CLIENT_BYTES && self.since.is_some_and(|it| it.elapsed() > STALL_TIME)
     }
 
     /// True if a slow client must be disconnected: it exceeds the per-client limit, or the slow
@@ -147,9 +173,59 @@ mod tests {
 
     const TOTAL_BYTES_MAX: usize = 512 << 20;
 
+    fn budget_of(bytes: usize) -> OutputBudget {
+        OutputBudget::new(bytes, Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED)))
+    }
+
+    /// Adds replies of 1 MiB until the client is at its share. Returns their number.
+    fn fill(usage: &mut OutputUsage) -> usize {
+        while !usage.exceeds_share(usage.bytes) {
+            usage.allow(usage.bytes + MIB);
+        }
+        usage.bytes / MIB
+    }
+
+    #[test]
+    fn clients_that_do_not_read_leave_a_share_to_the_next() {
+        let budget = budget_of(64 * MIB);
+        let mut clients = [(); 5].map(|()| budget.register());
+        assert_eq!(clients.each_mut().map(fill), [49, 12, 3, 1, 1]);
+
+        assert_eq!(fill(&mut budget_of(TOTAL_BYTES_MAX).register()), 129);
+    }
+
+    #[test]
+    fn replies_within_the_share_make_no_client_slow_but_events_do() {
+        let budget = budget_of(8 * MIB);
+        let mut client = budget.register();
+        client.allow(100 * MIB);
+        client.set(102 * MIB);
+        assert!(!client.is_over_limit());
+
+        // What the client has read is no allowance for later events.
+        client.set(MIB);
+        client.set(10 * MIB);
+        assert!(client.is_over_limit());
+    }
+
+    #[test]
+    fn a_client_that_reads_has_not_lagged_longest() {
+        let budget = budget_of(TOTAL_BYTES_MAX);
+        let mut reading = budget.register();
+        reading.allow(2 * MIB);
+        let began = reading.since();
+
+        reading.set(3 * MIB);
+        assert_eq!(reading.since(), began);
+
+        let before_read = Instant::now();
+        reading.set(2 * MIB);
+        assert!(reading.since() >= Some(before_read));
+    }
+
     #[test]
     fn per_client_limit_affects_only_that_client() {
-        let budget = OutputBudget::new(TOTAL_BYTES_MAX);
+        let budget = budget_of(TOTAL_BYTES_MAX);
         let (mut stalled, mut slow) = (budget.register(), budget.register());
         stalled.set(CLIENT_BYTES_MAX + 1);
         slow.set(CLIENT_BYTES_MAX);
@@ -158,7 +234,7 @@ mod tests {
 
     #[test]
     fn total_of_slow_clients_is_bounded() {
-        let budget = OutputBudget::new(TOTAL_BYTES_MAX);
+        let budget = budget_of(TOTAL_BYTES_MAX);
         let mut shares: Vec<OutputUsage> = (0..4).map(|_| budget.register()).collect();
         shares.iter_mut().for_each(|share| share.set(TOTAL_BYTES_MAX / 4));
         assert!(!shares.iter().any(OutputUsage::is_over_limit));

@@ -175,15 +175,18 @@ impl ConnectionHandle {
         outbox.flush()
     }
 
-    /// Writes as much as the socket accepts. Wakes the connection's task if it is paused, or if the
-    /// socket is full or closed.
+    /// Writes as much as the socket accepts. Wakes the connection's task if it is paused or has
+    /// deferred reads, or if the socket is full or closed.
     pub(crate) fn flush(&self) {
         let flushed = {
             let mut outbox = self.outbox.lock();
             outbox.is_dirty = false;
             self.flush_outbox(&mut outbox)
         };
-        if flushed != Flushed::All || self.state.gate.take_paused() {
+        if flushed != Flushed::All
+            || self.state.gate.take_paused()
+            || self.state.has_deferred_reads()
+        {
             self.waker.wake();
         }
     }

@@ -130,7 +130,9 @@ impl Connection {
 
 fn run(bug: Option<Bug>, in_flight_max: usize, full_at: usize) {
     let socket = Arc::new(FakeSocket { full_at: Some(full_at).into(), ..FakeSocket::default() });
-    let outbox = Outbox::new(socket.clone(), &OutputBudget::new(0), &BufferPool::default());
+    let budget =
+        OutputBudget::new(0, Arc::new(node::Backpressure::new(node::LoadLimits::UNLIMITED)));
+    let outbox = Outbox::new(socket.clone(), &budget, &BufferPool::default());
     let gate = ReadGate::default();
     let outbox = Mutex::new(outbox);
     let connection = Arc::new(Connection { gate, outbox, in_flight_max, bug });

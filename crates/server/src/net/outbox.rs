@@ -1,8 +1,10 @@
 //! The output side of a client connection.
 //!
-//! Replies and watch events share one buffer, so the client receives them in the order in which
+//! Replies and watch events share one queue, so the client receives them in the order in which
 //! they were appended. Unsent bytes count against the `OutputBudget`.
 
+use std::collections::VecDeque;
+use std::io;
 use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::Instant;
@@ -16,9 +18,9 @@ use crate::net::send_buffer::{SendBuffer, Socket};
 use crate::net::traffic::record_sent;
 use crate::net::transport::Transport;
 
-/// Unsent bytes above which the client's requests are not read, so that a client that reads slowly
-/// throttles only itself.
-const PAUSE_BYTES: usize = 1 << 20;
+/// A buffer of this size takes no more output. A single one would be copied as it grows and drains,
+/// under a lock that writes wait for, and could take several times the memory that is counted.
+const BUFFER_BYTES: usize = 1 << 20;
 
 /// The lifecycle of the output side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,10 +39,13 @@ enum Stage {
 pub(crate) struct Outbox<S = Transport> {
     /// `None` once closed, so that the descriptor is released when the connection's task ends.
     socket: Option<Arc<S>>,
+    /// The full buffers that precede `buffer`, oldest first, and their unsent bytes.
+    earlier: VecDeque<SendBuffer>,
+    earlier_bytes: usize,
     buffer: SendBuffer,
     /// The pool that the buffer is taken from, and returned to when it is empty.
     pool: BufferPool,
-    pub(crate) budget: OutputUsage,
+    budget: OutputUsage,
     stage: Stage,
     /// Set if the client expects 64-bit xids.
     pub(crate) wide_replies: Option<Box<WideReplies>>,
@@ -80,6 +85,8 @@ impl<S: Socket> Outbox<S> {
     pub(crate) fn new(socket: Arc<S>, budget: &OutputBudget, pool: &BufferPool) -> Self {
         Outbox {
             socket: Some(socket),
+            earlier: VecDeque::new(),
+            earlier_bytes: 0,
             buffer: SendBuffer::default(),
             pool: pool.clone(),
             budget: budget.register(),
@@ -95,9 +102,12 @@ impl<S: Socket> Outbox<S> {
     /// Appends replies and events. Returns false if the connection is closing.
     pub(crate) fn append(&mut self, recorder: &Recorder, write: impl FnOnce(&mut Vec<u8>)) -> bool {
         self.evict_if_slow();
+        if self.buffer.bytes.len() >= BUFFER_BYTES {
+            self.start_next_buffer();
+        }
+
         let start = self.buffer.len();
         let was_open = self.write(write);
-        self.budget.record_reply(self.buffer.len() - start);
         self.bytes += (self.buffer.len() - start) as u64;
         self.packets += record_sent(recorder, &self.buffer.unsent()[start..]);
         if let Some(wide_replies) = &mut self.wide_replies {
@@ -105,6 +115,19 @@ impl<S: Socket> Outbox<S> {
             wide_replies.widen(&mut self.buffer.bytes, sent + start);
         }
         was_open
+    }
+
+    #[cold]
+    fn start_next_buffer(&mut self) {
+        let mut full = std::mem::take(&mut self.buffer);
+        full.bytes.shrink_to_fit();
+        self.earlier_bytes += full.len();
+        self.earlier.push_back(full);
+    }
+
+    /// Records that the replies just appended began within the client's share.
+    pub(crate) fn allow_unsent(&mut self) {
+        self.budget.allow(self.unsent_bytes());
     }
 
     /// Appends output without a reply header: a handshake response or the answer to a four-letter
@@ -159,21 +182,27 @@ impl<S: Socket> Outbox<S> {
         if let Some(socket) = self.socket.take() {
             socket.shutdown(Shutdown::Write);
         }
+        self.earlier = VecDeque::new();
+        self.earlier_bytes = 0;
         self.buffer = SendBuffer::default();
         self.update_usage();
     }
 
-    /// True if the client must read its pending output before more of its requests are read.
-    pub(crate) fn is_full(&self) -> bool {
-        self.unsent_bytes() > PAUSE_BYTES
+    /// True if the unsent output and this many more bytes exceed the client's share.
+    pub(crate) fn is_at_share(&self, reserved_bytes: usize) -> bool {
+        self.budget.exceeds_share(self.unsent_bytes() + reserved_bytes)
     }
 
     pub(crate) fn unsent_bytes(&self) -> usize {
-        self.buffer.len()
+        self.earlier_bytes + self.buffer.len()
     }
 
     pub(crate) fn lagging_since(&self) -> Option<Instant> {
         self.budget.since()
+    }
+
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.budget.is_stalled()
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -192,12 +221,13 @@ impl<S: Socket> Outbox<S> {
 
     /// Writes as much as the socket accepts without blocking.
     pub(crate) fn flush(&mut self) -> Flushed {
-        let Some(socket) = &self.socket else { return Flushed::Ended };
-        match self.buffer.write_to(&**socket) {
+        match self.write_buffers() {
             Ok(true) => {}
             Ok(false) => {
-                self.buffer.compact();
-                self.buffer.shrink(0);
+                let first = self.earlier.front_mut().unwrap_or(&mut self.buffer);
+                first.compact();
+                first.shrink(0);
+
                 self.evict_if_slow();
                 return if self.socket.is_some() { Flushed::Blocked } else { Flushed::Ended };
             }
@@ -214,5 +244,26 @@ impl<S: Socket> Outbox<S> {
             return Flushed::Ended;
         }
         Flushed::All
+    }
+
+    /// Returns true if the socket has accepted everything.
+    fn write_buffers(&mut self) -> io::Result<bool> {
+        let socket = self.socket.as_deref().ok_or(io::ErrorKind::NotConnected)?;
+
+        while let Some(first) = self.earlier.front_mut() {
+            let before = first.len();
+            let is_sent = first.write_to(socket)?;
+            self.earlier_bytes -= before - first.len();
+            if !is_sent {
+                return Ok(false);
+            }
+            self.earlier.pop_front();
+        }
+
+        // An idle connection holds no allocation.
+        if self.earlier.capacity() > 0 {
+            self.earlier = VecDeque::new();
+        }
+        self.buffer.write_to(socket)
     }
 }

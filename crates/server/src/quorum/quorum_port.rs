@@ -314,6 +314,9 @@ async fn read(
         if !inputs.is_empty() && !quorum.driver.submit_from_link(link, inputs.drain(..)) {
             return Ok(());
         }
+        if role == PeerRole::Leader {
+            quorum.driver.ticks.handle_leader_input(quorum.driver.clock.mono_ms_at(started));
+        }
 
         spent += started.elapsed();
         if spent >= READ_TIME_MAX {

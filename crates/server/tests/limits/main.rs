@@ -151,11 +151,32 @@ fn client_that_does_not_read_is_backpressured() {
         let line = answer.lines().find(|line| line.contains("[4]"))?;
         line.split_once("recved=")?.1.split_once(',')?.0.parse().ok()
     });
-    assert!(received < 50, "{received}");
+    assert!(received < 200, "{received}");
     for xid in 2..2 + asked {
         let reply = client.reply().unwrap();
         assert_eq!((reply.header.xid, reply.data().len()), (xid, LARGE));
     }
+}
+
+/// kazoo does not read while one of its writes blocks.
+#[test]
+fn client_may_send_large_writes_before_it_reads_large_replies() {
+    const LARGE: usize = 1_000_000;
+    let world = TestServer::new(|_| {});
+    let mut client = world.client();
+    client.queue_create("/a", &vec![7; LARGE]);
+    client.expect_ok();
+
+    for _ in 0..40 {
+        client.queue_get("/a");
+    }
+    for _ in 0..40 {
+        client.queue_set("/a", &vec![8; LARGE]);
+    }
+    client.flush();
+
+    (0..40).for_each(|_| assert_eq!(client.reply().unwrap().data(), vec![7; LARGE]));
+    (0..40).for_each(|_| assert_eq!(client.reply().unwrap().header.err, 0));
 }
 
 #[test]
@@ -251,7 +272,7 @@ fn closing_connection_does_not_wait_for_stalled_client() {
     let mut stalled = world.client();
     stalled.queue_create("/a", &[7; 1_000_000]);
     stalled.expect_ok();
-    // Reads queued after a write: all replies are produced at once, and the client reads none.
+    // The replies to these reads overfill the socket, and the client reads none.
     stalled.queue_set("/a", &[8; 1_000_000]);
     (0..100).for_each(|_| {
         stalled.queue_get("/a");

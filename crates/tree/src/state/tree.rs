@@ -72,6 +72,7 @@ pub struct Tree {
     pub(crate) path_bytes: usize,
     has_portable_digest: bool,
     pub(crate) data_bytes: usize,
+    longest_value_bytes: usize,
 }
 
 impl Tree {
@@ -118,6 +119,7 @@ impl Tree {
             path_bytes: 1,
             has_portable_digest: true,
             data_bytes: 0,
+            longest_value_bytes: 0,
         }
     }
 
@@ -169,6 +171,12 @@ impl Tree {
     #[must_use]
     pub fn data_size(&self) -> usize {
         self.path_bytes + self.data_bytes
+    }
+
+    /// The length of the longest value that a znode has had since the tree was loaded, in bytes.
+    #[must_use]
+    pub fn longest_value_bytes(&self) -> usize {
+        self.longest_value_bytes
     }
 
     /// The schemes that the ACLs of this tree use.
@@ -372,6 +380,7 @@ impl Tree {
         let data_len = data.map_or(0, <[u8]>::len);
         self.path_bytes += path.len();
         self.data_bytes += data_len;
+        self.longest_value_bytes = self.longest_value_bytes.max(data_len);
         self.totals.record_insertion(&self.store, parent, data_len);
 
         match Owner::read(stat.ephemeral_owner, self.options.types) {
@@ -479,6 +488,8 @@ impl Tree {
         let new_len = data.map_or(0, <[u8]>::len);
         if new_len != old_len {
             self.data_bytes = self.data_bytes - old_len + new_len;
+            self.longest_value_bytes = self.longest_value_bytes.max(new_len);
+
             let change = Usage { nodes: 0, bytes: signed(new_len) - signed(old_len) };
             self.totals.record_change(&self.store, self.store.node(id).links().parent, change);
         }

@@ -15,6 +15,7 @@ mod memory;
 mod operators;
 mod ordering;
 mod sessions;
+mod shares;
 mod shutdown;
 mod start_failures;
 mod systemd;

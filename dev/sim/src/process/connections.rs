@@ -77,7 +77,6 @@ impl Connection {
         conditions: &Conditions,
         now_ms: i64,
     ) {
-        let sasl_conn = self.has_sasl.then_some(self.state.id);
         let host = &mut Host {
             shared,
             inbox,
@@ -85,7 +84,8 @@ impl Connection {
             unread: &mut self.unread,
             outbox: &mut self.outbox,
             now_ms,
-            sasl_conn,
+            conn: self.state.id,
+            has_sasl: self.has_sasl,
             reply_bytes: 0,
         };
 
@@ -137,8 +137,8 @@ struct Host<'p> {
     unread: &'p mut Vec<u8>,
     outbox: &'p mut Outbox,
     now_ms: i64,
-    /// The connection, if the server has a SASL login.
-    sasl_conn: Option<ConnId>,
+    conn: ConnId,
+    has_sasl: bool,
     /// The size of the replies to the last direct reads.
     reply_bytes: usize,
 }
@@ -172,11 +172,20 @@ impl ConnectionHost for Host<'_> {
     }
 
     fn begin_sasl(&mut self) -> Option<Box<dyn SaslExchange>> {
-        Some(Box::new(Exchange::new(self.sasl_conn?)))
+        self.has_sasl.then(|| Box::new(Exchange::new(self.conn)) as _)
     }
 
-    fn is_outbox_full(&self) -> bool {
+    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R {
+        work(&self.shared.replica.read())
+    }
+
+    // The simulated replies are too small for reservations to matter.
+    fn is_at_share(&self, _reserved_bytes: usize) -> bool {
         self.outbox.is_full()
+    }
+
+    fn report_outbox_drained(&mut self) {
+        self.inbox.put([Message::Core(Input::OutboxDrained(self.conn))]);
     }
 
     fn unread_bytes(&self) -> usize {
@@ -196,10 +205,6 @@ impl LimitHost for Host<'_> {
 
     fn with_limits<R>(&self, work: impl FnOnce(&mut LimitTable) -> R) -> R {
         work(&mut self.conditions.table.borrow_mut())
-    }
-
-    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R {
-        work(&self.shared.replica.read())
     }
 
     fn take_reply_bytes(&mut self) -> usize {

@@ -179,6 +179,19 @@ impl Sink for SimShell {
         }
     }
 
+    fn append_reads(
+        &mut self,
+        conn: ConnId,
+        is_forced: bool,
+        write: &mut dyn FnMut(&mut Vec<u8>),
+    ) -> bool {
+        if !is_forced && self.connections.get(&conn).is_some_and(|it| it.outbox.is_full()) {
+            return false;
+        }
+        self.append(conn, write);
+        true
+    }
+
     fn close(&mut self, conn: ConnId) {
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.outbox.is_closing = true;

@@ -8,6 +8,7 @@ use wire::{Frames, Limits, OpCode};
 
 use super::*;
 use crate::client::{Backpressure, ConnectionState, DirectReads, LoadLimits, SaslExchange};
+use crate::replica::Replica;
 use crate::settings::{AuthPolicy, RequestThrottle, SessionLimits, Settings};
 
 /// Challenges an empty token, fails `wrong`, and accepts any other token as a name.
@@ -65,7 +66,11 @@ impl ConnectionHost for Host {
         self.log.push("close".into());
     }
 
-    fn is_outbox_full(&self) -> bool {
+    fn with_replica<R>(&self, _: impl FnOnce(&Replica) -> R) -> R {
+        panic!("no value is long enough to be looked up");
+    }
+
+    fn is_at_share(&self, _: usize) -> bool {
         false
     }
 
@@ -113,6 +118,7 @@ impl Client {
             },
         };
         let backpressure = Arc::new(Backpressure::new(LoadLimits::UNLIMITED));
+        backpressure.set_longest_value_bytes(0);
         let state = Arc::new(ConnectionState::new(ConnId(1), backpressure, 0));
         let connection = ClientConnection::new(settings.into(), state, [127, 0, 0, 1].into());
         Client(connection, Host { has_sasl: true, ..Host::default() })

@@ -2,12 +2,11 @@
 
 use alloc::boxed::Box;
 
-use wire::keeper::{API_VERSION, FEATURE_FLAGS, KeeperConnect, KeeperRead};
+use wire::keeper::{API_VERSION, FEATURE_FLAGS, KeeperConnect};
 use wire::{FrameError, Frames, Limits, OpCode, Reader, RequestHeader, WatchRequest};
 
 use crate::client::connection::{ClientConnection, Stage};
 use crate::client::host::{ClientError, ConnectionHost};
-use crate::client::queued_reads::QUEUED_READS_MAX;
 
 /// The limit on Keeper's multiRead request, which ClickHouse does not split by size (C-219).
 const MULTI_READ_BYTES_MAX: u32 = 32 << 20;
@@ -38,13 +37,6 @@ impl ClientError<'_> {
 }
 
 impl ClientConnection {
-    /// The single reads that Keeper's multiRead replaces, up to the most that may be queued.
-    #[cold]
-    pub(in crate::client) fn count_batched_reads(&self, body: &[u8]) -> u16 {
-        let parts = KeeperRead::parts(OpCode::KeeperMultiRead, body, self.settings.limits);
-        parts.take(QUEUED_READS_MAX.into()).map(|_| 1).sum()
-    }
-
     /// Handles a connect request with one of Keeper's versions, and returns the bytes consumed. A
     /// refusal precedes the session, so a client that falls back leaves none behind (C-218).
     #[cold]

@@ -62,6 +62,7 @@ impl ClientConnection {
             body: Bytes::new(),
             offset: self.state.received_bytes(),
             received_ms: now_ms,
+            reserved_bytes: 0,
         };
         self.submit(close, host);
     }

@@ -27,7 +27,6 @@ use super::host::{ClientError, ConnectionEvent, ConnectionHost};
 use super::pause::{Pause, Polled};
 use super::state::ConnectionState;
 use crate::limits::{Binding, Client, HeldRequests, LimitKind, LimitRule, LimitTable};
-use crate::replica::Replica;
 
 /// The ping replies in one probe, and the probes in one session timeout. Together they fill a
 /// socket's default buffer within half of that time.
@@ -41,9 +40,6 @@ pub trait LimitHost: ConnectionHost {
 
     /// Runs `work` under the lock of the table.
     fn with_limits<R>(&self, work: impl FnOnce(&mut LimitTable) -> R) -> R;
-
-    /// Runs `work` under the replica's read lock.
-    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R;
 
     /// Takes the size of the replies of the last call of [`ConnectionHost::serve_reads`].
     fn take_reply_bytes(&mut self) -> usize;
@@ -175,7 +171,7 @@ impl Limiter {
             return due_ms;
         }
 
-        if !host.is_outbox_full() {
+        if !host.is_lagging() {
             append_ping_replies(ReplyHeader::KEEP_ALIVE, PROBE_REPLIES, host);
             state.touch(now_ms);
             self.probed_ms = Some(now_ms);

@@ -12,6 +12,7 @@ use wire::{CheckVersionRequest, ErrorCode, Limits, Record, WriteRequest};
 
 use super::*;
 use crate::client::auth::tests::open_connection;
+use crate::replica::Replica;
 use crate::{ClientInput, DirectReads, LimitScope, SharedWatches, Step, WatchLock};
 
 impl WatchLock for Mutex<Watches> {
@@ -62,7 +63,11 @@ impl ConnectionHost for Host {
         panic!("closed: {error:?}");
     }
 
-    fn is_outbox_full(&self) -> bool {
+    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R {
+        work(&self.replica)
+    }
+
+    fn is_at_share(&self, _: usize) -> bool {
         false
     }
 }
@@ -74,10 +79,6 @@ impl LimitHost for Host {
 
     fn with_limits<R>(&self, work: impl FnOnce(&mut LimitTable) -> R) -> R {
         work(&mut self.table.borrow_mut())
-    }
-
-    fn with_replica<R>(&self, work: impl FnOnce(&Replica) -> R) -> R {
-        work(&self.replica)
     }
 
     fn take_reply_bytes(&mut self) -> usize {
