@@ -24,8 +24,8 @@ pub mod script;
 
 pub use devtools::conditions::{Conditions, Switch};
 pub use faults::{
-    bad_clients, connection_cutter, fixtures, network, partitions, quorum_proxy, slow_disk,
-    small_disk, strace,
+    bad_clients, connection_cutter, delay_line, fixtures, network, partitions, quorum_proxy,
+    slow_disk, small_disk, strace,
 };
 pub use harness::child_process::{self, ChildProcess};
 pub use harness::command_line::Workspace;

@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -45,9 +44,10 @@ pub fn settle() {
     std::thread::sleep(Duration::from_secs(4));
 }
 
-/// The first line of `java -version`.
+/// The first line of the baseline's `java -version`.
 fn java() -> Result<String> {
-    let output = Command::new("java").arg("-version").output().context("failed to run java")?;
+    let output =
+        crate::java::tool("java").arg("-version").output().context("failed to run java")?;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     Ok(text.lines().next().unwrap_or("no Java").replace('"', ""))
 }

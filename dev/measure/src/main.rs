@@ -5,6 +5,8 @@
 //! Each round is recorded at once under `target/`, and [`page`] publishes the records.
 
 // What is measured.
+mod cloud_cases;
+mod java;
 mod published;
 mod row;
 mod rows;
@@ -51,6 +53,9 @@ struct Arguments {
     /// Number of rounds per row.
     #[arg(long)]
     rounds: Option<u32>,
+    /// Measure only this server, as when two builds are compared.
+    #[arg(long, value_name = "SERVER", requires = "rows", conflicts_with = "section")]
+    only: Option<Subject>,
     /// Total time for repeating rounds with over 10% CPU steal. There is no limit by default.
     #[arg(long, value_name = "MINUTES")]
     repeat_minutes: Option<u32>,
@@ -66,7 +71,7 @@ struct Arguments {
     /// Publish the recorded results in docs/benchmarks.md without measuring.
     #[arg(long)]
     page: bool,
-    /// Measure only the rows that docs/benchmarks.md shows, and publish them.
+    /// Measure only the rows that the benchmark's pages show, and publish them.
     #[arg(long, conflicts_with_all = ["rows", "list", "clients", "page", "section", "targets"])]
     published: bool,
     /// Measure the rows that have a performance target, compare them with it, and publish nothing.
@@ -139,7 +144,7 @@ fn run() -> Result<()> {
 }
 
 fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
-    let Arguments { section, rounds, .. } = arguments;
+    let Arguments { section, rounds, only, .. } = arguments;
     let is_published = arguments.rows.is_empty() && !arguments.targets && section.is_none();
     let rows = match section {
         Some(section) => {
@@ -150,8 +155,13 @@ fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
         None if arguments.published => published::ids().map(str::to_owned).collect(),
         None => arguments.rows,
     };
-    let plan =
-        Plan { rows, rounds, is_for_page: arguments.published, has_gray_failures: is_published };
+    let plan = Plan {
+        rows,
+        rounds,
+        only,
+        is_for_page: arguments.published,
+        has_gray_failures: is_published,
+    };
     // An unknown row is reported before anything is built.
     let subjects: Vec<_> = plan.setups()?.iter().flat_map(|(setup, _)| setup.subjects).collect();
     let needs_browser = plan.rows.iter().any(|id| id.starts_with("UI"));
@@ -191,8 +201,15 @@ fn build() -> Result<()> {
 }
 
 fn publish() -> Result<()> {
-    page::write(&workspace::root().join("docs"), &RecordStore::open(record::path())?)?;
+    let store = RecordStore::open(record::path())?;
+    let docs = workspace::root().join("docs");
+
+    let missing = page::write_main(&docs, &store)?;
     println!("wrote docs/benchmarks.md");
+    page::write_ensembles(&docs, &store)?;
+    println!("wrote docs/benchmarks/ensembles.md");
+
+    ensure!(missing.is_empty(), "docs/benchmarks.md lacks these rows: {}", missing.join(" "));
     Ok(())
 }
 

@@ -15,7 +15,7 @@ use crate::steal::{self, Attempt};
 use crate::subject::Subject;
 use crate::summary::{self, Summary};
 use crate::workloads::{Scale, Workbench, etcd};
-use crate::{gray, machine, published, targets};
+use crate::{gray, java, machine, published, targets};
 
 /// What to measure.
 #[derive(Debug, Clone, Default)]
@@ -26,6 +26,8 @@ pub struct Plan {
     pub rounds: Option<u32>,
     /// Measures only the rounds and servers that the page needs.
     pub is_for_page: bool,
+    /// Measures only this server.
+    pub only: Option<Subject>,
     /// Also measures the gray failures, after the first round.
     pub has_gray_failures: bool,
 }
@@ -92,7 +94,8 @@ impl Plan {
 
     fn measures(&self, row: &Row, subject: Subject) -> bool {
         match subject {
-            Subject::Null if self.is_for_page => published::has_null_server(row),
+            _ if self.only.is_some_and(|only| only != subject) => false,
+            Subject::Null if self.is_for_page => false,
             // The null server has no tree to fill.
             Subject::Null => !matches!(row.work, Work::Fill),
             _ => true,
@@ -180,7 +183,11 @@ impl Bench {
             if let (Some(failure), Subject::Rookeeper | Subject::Null) = (&failure, subject) {
                 self.failures.push(format!("{} failed on {}: {failure}", row.id, subject.title()));
             }
-            let version = (subject == Subject::Etcd).then(etcd::version).transpose()?;
+            let version = match subject {
+                Subject::Etcd => Some(etcd::version()?),
+                Subject::Java => Some(java::flags().join(" ")),
+                Subject::Rookeeper | Subject::Null => None,
+            };
             let record = self.recorder.new_record(row.id, subject, round);
             self.recorder.store.add(Record { version, stolen, figures, failure, ..record })?;
         }

@@ -1,9 +1,9 @@
-//! The rows that the benchmark page shows.
+//! The rows that the benchmark's pages show.
 
 use crate::row::{Row, Section, Work};
 use crate::rows::ROWS;
 
-/// A row of the page's first table.
+/// A row of the first table.
 pub struct Entry {
     pub id: &'static str,
     /// The keys of the metrics that the table shows.
@@ -23,25 +23,23 @@ const RECONNECT: &[&str] = &["served_s", "server_cpu_s", "expired"];
 pub const TABLE: &[Entry] = &[
     entry("R4", THROUGHPUT, 3),
     entry("W3", WITH_P99, 3),
-    entry("W2", THROUGHPUT, 3),
-    entry("W1", THROUGHPUT, 3),
+    entry("W6", THROUGHPUT, 3),
     entry("W5", THROUGHPUT, 3),
-    entry("W3-10KB", THROUGHPUT, 3),
-    entry("R4-TLS", THROUGHPUT, 3),
-    entry("W3-TLS", THROUGHPUT, 3),
-    entry("A-clickhouse", WITH_P99, 3),
-    entry("A-kafka", WITH_P99, 3),
-    entry("L2", &["changed_us", "unchanged_us"], 3),
-    entry("C2", RECONNECT, 3),
-    entry("C2-TLS", RECONNECT, 1),
+    entry("W1", THROUGHPUT, 3),
+    entry("W3-10KB", THROUGHPUT, 1),
     entry("W3-2ms", THROUGHPUT, 3),
-    entry("Q1-leader", THROUGHPUT, 3),
-    entry("D-get", WITH_P99, 1),
-    entry("D-95", WITH_P99, 1),
-    entry("D-50", WITH_P99, 1),
-    entry("D-create", WITH_P99, 1),
+    entry("R4-TLS", THROUGHPUT, 1),
+    entry("W3-TLS", THROUGHPUT, 1),
+    entry("A-kafka", THROUGHPUT, 3),
+    entry("A-clickhouse", THROUGHPUT, 3),
+    entry("D-get", THROUGHPUT, 3),
+    entry("D-95", THROUGHPUT, 3),
+    entry("D-50", THROUGHPUT, 3),
+    entry("D-create", THROUGHPUT, 3),
     entry("F1", &["pause_s"], 3),
-    entry("F5", &["served_s", "dropped", "expired", "peak_bytes"], 1),
+    entry("E2", &["cpu_us_per_s"], 3),
+    entry("C2", RECONNECT, 1),
+    entry("C2-TLS", RECONNECT, 1),
     entry("H1", &["last_us"], 1),
     entry("T2-snapshot", &["start_s"], 1),
     entry("M1", &["rss_bytes"], 3),
@@ -49,27 +47,25 @@ pub const TABLE: &[Entry] = &[
     entry("M4-sparse", &["bytes_each"], 1),
 ];
 
-/// Returns true if the page shows the null server beside this row.
-pub fn has_null_server(row: &Row) -> bool {
-    ["W5", "W3-10KB"].contains(&row.id)
-}
+/// The row behind the table for cloud disks, zones and regions.
+pub const CLOUD: &str = "CL";
+
+/// The rows of the isolation table.
+pub const ISOLATION: &[&str] =
+    &["IS-gets", "IS-sets", "IS-count", "IS-list", "IS-multi", "IS-large", "IS-alone"];
 
 /// Returns the number of rounds that `--published` measures of a row.
 pub fn rounds(row: &Row) -> u32 {
-    TABLE.iter().find(|it| it.id == row.id).map_or(1, |it| it.rounds)
+    let others = if row.setup.section == Section::Cloud { row.setup.rounds } else { 1 };
+    TABLE.iter().find(|it| it.id == row.id).map_or(others, |it| it.rounds)
 }
 
-pub fn leader_cost_rows() -> impl Iterator<Item = &'static Row> {
-    ROWS.iter().filter(|row| matches!(row.work, Work::LeaderCost(..)))
+pub fn leader_cost_ids() -> impl Iterator<Item = &'static str> {
+    ROWS.iter().filter(|row| matches!(row.work, Work::LeaderCost(..))).map(|row| row.id)
 }
 
-pub fn rows_of(section: Section) -> impl Iterator<Item = &'static Row> {
-    ROWS.iter().filter(move |row| row.setup.section == section)
-}
-
-/// Returns the ids of all rows of the page, except for the gray failures.
+/// Returns the ids of all rows of the pages, except for the gray failures.
 pub fn ids() -> impl Iterator<Item = &'static str> {
-    let sections = [Section::Isolation, Section::OldTrees].into_iter().flat_map(rows_of);
-    let others = leader_cost_rows().chain(sections).map(|row| row.id);
-    TABLE.iter().map(|it| it.id).chain(others)
+    let main = TABLE.iter().map(|it| it.id).chain([CLOUD]);
+    main.chain(leader_cost_ids()).chain(ISOLATION.iter().copied())
 }

@@ -32,7 +32,7 @@ pub struct Record {
     pub row: String,
     /// The measured server.
     pub subject: Subject,
-    /// The server's version, if no commit or pin of this repository determines it.
+    /// What neither the commit nor a pin determines: etcd's version, or the flags of the JVM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// The round, counted from 0.

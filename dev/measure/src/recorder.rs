@@ -27,6 +27,8 @@ impl Recorder {
     pub fn open(folder: &Path) -> Result<Self> {
         let machine = Machine::current()?;
         println!("{}; {}", machine.cpu, machine.system);
+        println!("Apache ZooKeeper's flags: {}", crate::java::flags().join(" "));
+
         Ok(Self {
             store: RecordStore::open(record::path())?,
             commit: measured_commit()?,

@@ -26,7 +26,7 @@ pub struct Setup {
     pub tree: Option<TreeSpec>,
     /// Lines of `zoo.cfg`, for both kinds of server.
     pub lines: &'static [&'static str],
-    /// The JVM's maximum heap, in `-Xmx` syntax.
+    /// The JVM's heap, in `-Xmx` syntax.
     pub heap: &'static str,
     /// Delay injected into each fsync and fdatasync, in microseconds.
     pub sync_delay_us: u32,
@@ -56,6 +56,10 @@ pub enum Section {
     Main,
     /// Loads that imitate Kafka and ClickHouse.
     Applications,
+    /// Latencies with cloud disks, between zones and between regions.
+    ///
+    /// Its one row is a [`Trial`].
+    Cloud,
     /// Gets and sets beside etcd.
     ///
     /// Each of its rows is a [`Work::LoadWithCpu`].
@@ -129,8 +133,12 @@ pub enum Work {
     },
     /// A load sent through a follower.
     LoadOnFollower(Traffic),
-    /// A load that is spread over all members, once their JIT compilers are idle.
+    /// A load that is spread over all members.
     DeepLoad(Traffic),
+    /// Measures the memory after a load, with the smallest heap that keeps a JVM fast.
+    SmallestHeap(Traffic),
+    /// Measures the CPU time of all members without clients.
+    IdleCpu,
     /// The leader is killed while this many sessions are spread over all members.
     SessionFailover(u32),
     /// The leader stops and later rejoins.
@@ -256,9 +264,11 @@ pub enum Placement {
     Apart,
 }
 
-/// A workload of the failover section.
+/// A workload that starts its own ensemble.
 #[derive(Debug, Clone, Copy)]
 pub enum Trial {
+    /// Measures the latencies of [`crate::cloud_cases`].
+    Cloud,
     /// Measures the pause in writes after the leader gets SIGSTOP.
     PauseLeader,
     /// Measures the pause in writes after all packets between the leader and its peers are dropped.

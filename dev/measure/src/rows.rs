@@ -1,5 +1,6 @@
 //! The benchmark rows.
 
+use crate::cloud_cases;
 use crate::row::HeavyClient::{CreateAndList, Disconnect, LargeSets, ListWatches, Multis};
 use crate::row::Placement::{Apart, Follower, Leader};
 use crate::row::Unit::{
@@ -10,14 +11,14 @@ use crate::row::{
     Task, Traffic, Trial, Unit, WatchLayout, Work,
 };
 use crate::setups::{
-    BAD_CLIENTS, BESIDE_ETCD, BURST, CLICKHOUSE, CONSOLE, CURATOR, CURATOR_SILENT, DEEP, DIRECTORY,
-    FAN_OUT, GROWTH_1K, GROWTH_1M, GROWTH_10M, GROWTH_20M, GROWTH_100K, IDLE, ISOLATION, KAFKA,
-    KILOBYTES, LISTED, LOCK, LONG_LOG, MASTERS, MILLION, MISSING, OBSERVERS, OLD, OLD_SLOW_DISK,
-    OLD_THREE, OPERATED, PRODUCTION, QUERIED, RECONNECT, RECONNECT_TLS, REWRITTEN, SATURATED,
-    SERVICE, SHARED, SHORT_LOG, SILENT_LEADER, SIX, SIZE, SLOW_DISK, SLOW_LINKS, SNAPSHOTS, SPARSE,
-    START_EMPTY, START_LARGE, START_LOG, START_SNAPSHOT, STEADY, TEN_KILOBYTES, THOUSAND, THREADS,
-    THREE, THREE_IDLE, THREE_SHORT_EPOCHS, THREE_SLOW_DISKS, THREE_SLOW_WITH_MILLION,
-    THREE_WITH_MILLION, TLS, TLS_IDLE, VOTERS_3, VOTERS_5, VOTERS_7,
+    BAD_CLIENTS, BESIDE_ETCD, BURST, CLICKHOUSE, CLOUD, CONSOLE, CURATOR, CURATOR_SILENT, DEEP,
+    DIRECTORY, FAN_OUT, GROWTH_1K, GROWTH_1M, GROWTH_10M, GROWTH_20M, GROWTH_100K, IDLE, ISOLATION,
+    KAFKA, KILOBYTES, LISTED, LOCK, LONG_LOG, MASTERS, MILLION, MISSING, OBSERVERS, OLD,
+    OLD_SLOW_DISK, OLD_THREE, OPERATED, PRODUCTION, QUERIED, RECONNECT, RECONNECT_TLS, REWRITTEN,
+    SATURATED, SERVICE, SHARED, SHORT_LOG, SILENT_LEADER, SIX, SIZE, SLOW_DISK, SLOW_LINKS,
+    SMALLEST_HEAP, SNAPSHOTS, SPARSE, START_EMPTY, START_LARGE, START_LOG, START_SNAPSHOT, STEADY,
+    TEN_KILOBYTES, THOUSAND, THREADS, THREE, THREE_IDLE, THREE_SHORT_EPOCHS, THREE_SLOW_DISKS,
+    THREE_SLOW_WITH_MILLION, THREE_WITH_MILLION, TLS, TLS_IDLE, VOTERS_3, VOTERS_5, VOTERS_7,
 };
 
 /// Number of operations over which CPU time is measured.
@@ -177,10 +178,10 @@ const fn isolation(
 /// All rows. Rows with the same setup must be adjacent. In a title, 32×16 means 32 connections with
 /// 16 requests in flight each.
 pub static ROWS: &[Row] = &[
-    row("W4", "create 32×16", &MILLION, Work::Fill, LOAD),
+    row("W4", "fill 32×16", &MILLION, Work::Fill, LOAD),
     row(
-        "M1",
-        "1M znodes of 100 B",
+        "M1-fill",
+        "fill 1M znodes of 100 B",
         &MILLION,
         Work::Fill,
         &[MEMORY, metric("peak_of_rss", "peak memory relative to final", Share)],
@@ -198,13 +199,20 @@ pub static ROWS: &[Row] = &[
     row("E1-get", "2M gets 32×16", &MILLION, Work::Cpu(traffic(GET, 32, 16), CPU_OPERATIONS), CPU),
     row("E1-set", "2M sets 32×16", &MILLION, Work::Cpu(traffic(SET, 32, 16), CPU_OPERATIONS), CPU),
     load("W5", "multi of 10 sets 32×4", &MILLION, MULTIS),
-    load("W6", "create 32×16, warm", &MILLION, CREATES),
+    load("W6", "create 32×16", &MILLION, CREATES),
+    row(
+        "M1",
+        "1M znodes of 100 B",
+        &SMALLEST_HEAP,
+        Work::SmallestHeap(traffic(MIXED, 32, 16)),
+        &[MEMORY],
+    ),
     load("R4-1k-keys", "get 32×16, 1k znodes", &THOUSAND, traffic(GET, 32, 16)),
     load("W2-1k-keys", "set 32×1, 1k znodes", &THOUSAND, traffic(SET, 32, 1)),
     load("W3-1k-keys", "set 32×16, 1k znodes", &THOUSAND, traffic(SET, 32, 16)),
     load("X1-1k-keys", "90% get 32×16, 1k znodes", &THOUSAND, traffic(MIXED, 32, 16)),
     load("W5-1k-keys", "multi of 10 sets 32×4, 1k znodes", &THOUSAND, MULTIS),
-    load("W6-1k-keys", "create 32×16, warm, 1k znodes", &THOUSAND, CREATES),
+    load("W6-1k-keys", "create 32×16, 1k znodes", &THOUSAND, CREATES),
     row("M2", "fill 1M production-like znodes", &PRODUCTION, Work::Fill, &[MEMORY, THROUGHPUT]),
     load("R4-production", "get 32×16, production-like znodes", &PRODUCTION, traffic(GET, 32, 16)),
     row(
@@ -470,6 +478,13 @@ pub static ROWS: &[Row] = &[
     deep("D-50", "50% get 10×1000, ensemble", "get=50,set=50"),
     deep("D-create", "create 10×1000, ensemble", "create=100"),
     row(
+        "CL",
+        "cloud disks, zones and regions",
+        &CLOUD,
+        Work::Trial(Trial::Cloud),
+        &cloud_cases::METRICS,
+    ),
+    row(
         "F5",
         "leader killed, 80k sessions",
         &SIX,
@@ -492,6 +507,13 @@ pub static ROWS: &[Row] = &[
     load("Q2", "set 32×1, ensemble", &THREE, traffic(SET, 32, 1)),
     load("Q2-1x1", "set 1×1, ensemble", &THREE, traffic(SET, 1, 1)),
     load("Q3", "90% get 32×16, ensemble", &THREE, traffic(MIXED, 32, 16)),
+    row(
+        "E2",
+        "idle ensemble",
+        &THREE,
+        Work::IdleCpu,
+        &[metric("cpu_us_per_s", "CPU time per second", Microseconds)],
+    ),
     row("F1", "leader killed", &THREE, Work::Failover(FailoverCause::Killed), &[PAUSE, REJOIN]),
     row(
         "F4",

@@ -32,6 +32,8 @@ const fn production(keys: u32) -> Option<TreeSpec> {
 
 pub static MILLION: Setup =
     Setup { name: "1M znodes of 100 B", tree: flat(1_000_000, 100), subjects: ALL, ..EMPTY };
+pub static SMALLEST_HEAP: Setup =
+    Setup { name: "1M znodes of 100 B, the smallest heap", subjects: BOTH, rounds: 3, ..MILLION };
 pub static THOUSAND: Setup = Setup { name: "1k znodes of 100 B", tree: flat(1000, 100), ..MILLION };
 pub static PRODUCTION: Setup =
     Setup { name: "1M znodes of the production shape", tree: production(1_000_000), ..EMPTY };
@@ -184,6 +186,15 @@ pub static DEEP: Setup = Setup {
     name: "three servers, 100k znodes of 64 B",
     tree: flat(100_000, 64),
     rounds: 3,
+    ..THREE
+};
+pub static CLOUD: Setup = Setup {
+    name: "three servers, slow disks and long links",
+    tree: None,
+    lines: &["rookeeper.memoryLimit=512m"],
+    sync_delay_us: crate::cloud_cases::FSYNC_US,
+    rounds: 3,
+    section: Section::Cloud,
     ..THREE
 };
 pub static SIX: Setup =

@@ -1,13 +1,16 @@
 //! The benchmarked servers: Apache ZooKeeper, Rookeeper, the null server and etcd.
 
+use clap::ValueEnum;
 use compat::{Kind, Release};
 use serde::{Deserialize, Serialize};
 
 /// A benchmarked server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, ValueEnum,
+)]
 #[serde(rename_all = "lowercase")]
 pub enum Subject {
-    /// Apache ZooKeeper 3.9.
+    /// Apache ZooKeeper 3.9, tuned.
     Java,
     /// The release build of this repository.
     Rookeeper,

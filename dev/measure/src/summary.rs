@@ -2,10 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use crate::cloud_cases::CASES;
 use crate::record::{BASELINE, Record, RecordStore};
 use crate::row::{Metric, Row, Section, Unit};
 use crate::steal;
 use crate::subject::Subject;
+
+/// A ratio from fewer rounds gives only the order of magnitude, and is not set in bold.
+const BOLD_ROUNDS_MIN: usize = 3;
 
 /// The minimum, median and maximum over several rounds.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -171,7 +175,9 @@ impl Summary {
         let [min, median, max] = [ratio.min, ratio.median, ratio.max].map(|it| format!("{it:.1}"));
         let sign = if self.is_lower_bound(Subject::Java) { "≥" } else { "" };
         let range = if min == max { String::new() } else { format!(" ({min}–{max})") };
-        format!("{sign}**{median}×**{range}")
+        let rounds = self.rounds().min(self.values(Subject::Java).len());
+        let bold = if rounds >= BOLD_ROUNDS_MIN { "**" } else { "" };
+        format!("{sign}{bold}{median}×{bold}{range}")
     }
 
     fn title(&self) -> String {
@@ -183,16 +189,16 @@ impl Summary {
     }
 }
 
+type Cells = fn(&Summary) -> Vec<String>;
+
 /// Formats a Markdown table with the columns of `section`, and one row per summary.
 pub fn table(section: Section, summaries: &[Summary]) -> String {
-    type Cells = fn(&Summary) -> Vec<String>;
     let (columns, cells): (&[&str], Cells) = match section {
         Section::Main | Section::Applications | Section::Tls => {
             (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
         }
-        Section::OldTrees => {
-            (&["Apache ZooKeeper", "Rookeeper", "ratio"], |it| it.comparison_cells()[..3].to_vec())
-        }
+        Section::OldTrees => return comparison_table(summaries),
+        Section::Cloud => return cloud_table(summaries),
         Section::GrayFailures => unreachable!("no setup belongs to this section"),
         Section::Isolation => return isolation_table(summaries),
         Section::History => (&["baseline", "history", "change"], Summary::overhead_cells),
@@ -201,6 +207,37 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
             (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::cells_with_etcd)
         }
     };
+    format_table(columns, cells, summaries)
+}
+
+/// Formats a table of both servers and their ratio.
+pub fn comparison_table(summaries: &[Summary]) -> String {
+    let cells = |it: &Summary| it.comparison_cells()[..3].to_vec();
+    format_table(&["Apache ZooKeeper", "Rookeeper", "ratio"], cells, summaries)
+}
+
+/// Formats the cases of the cloud section, each beside its floor.
+fn cloud_table(summaries: &[Summary]) -> String {
+    let mut text = String::from(
+        "| members in | load | floor | Apache ZooKeeper | Rookeeper | ratio | rounds |\n\
+         |---|---|--:|--:|--:|--:|--:|\n",
+    );
+
+    let mut last_place = "";
+    for (case, it) in CASES.iter().zip(summaries) {
+        let is_new = std::mem::replace(&mut last_place, case.place.name) != case.place.name;
+        let stolen = it.records.iter().map(|record| record.stolen);
+        let place = if is_new { steal::marked(last_place, stolen) } else { String::new() };
+
+        let floor = case.floor().map_or(String::new(), |floor| format!("{} ms", floor.as_millis()));
+        let cells = it.comparison_cells()[..3].join(" | ");
+        text +=
+            &format!("| {place} | {} | {floor} | {cells} | {} |\n", it.metric.name, it.rounds());
+    }
+    steal::with_footnote(text)
+}
+
+fn format_table(columns: &[&str], cells: Cells, summaries: &[Summary]) -> String {
     let (names, rules) = (columns.join(" | "), "--:|".repeat(columns.len()));
     let mut text = format!("| workload | metric | {names} | rounds |\n|---|---|{rules}--:|\n");
     let rows = summaries.chunk_by(|a, b| a.row.id == b.row.id);

@@ -1,6 +1,7 @@
 //! Injects faults into the network, the clients and the disk of a real server.
 
 // Between servers.
+pub mod delay_line;
 pub mod network;
 pub mod partitions;
 pub mod port_forwarder;

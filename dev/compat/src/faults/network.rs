@@ -153,6 +153,23 @@ impl Network {
         run_batch(&[], "tc", lines)
     }
 
+    /// Sends the packets between any two hosts to a device of the router. Those that come back from
+    /// it are delivered.
+    pub(super) fn route_through(&self, device: &str) -> Result<()> {
+        // A packet that comes back has a source that the router expects on another device.
+        for interface in ["all", device] {
+            fs::write(format!("/proc/sys/net/ipv4/conf/{interface}/rp_filter"), "0")?;
+        }
+
+        let table = [
+            format!("link set {device} txqueuelen 10000 up"),
+            format!("route add default dev {device} table 100"),
+        ];
+        let rules = (0..self.holders.len())
+            .map(|host| format!("rule add priority 2 iif host{host} lookup 100"));
+        ip(&[], table.into_iter().chain(rules))
+    }
+
     /// Silently drops all packets on these links between hosts, and restores all other links.
     ///
     /// # Errors

@@ -15,8 +15,15 @@ use anyhow::{Context, Result};
 const COMPILE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The programs that must pass the compiler's lints. Add each new one.
-const LINTED: &[&str] =
-    &["ChartWriter", "Dubbo", "Limited", "Refused", "RefusedCurator", "RefusedHadoop"];
+const LINTED: &[&str] = &[
+    "ChartWriter",
+    "Dubbo",
+    "Limited",
+    "LockHandOver",
+    "Refused",
+    "RefusedCurator",
+    "RefusedHadoop",
+];
 
 /// Compiles `dev/compat/java/NAME.java` for each of `names` against `class_path`, unless the result
 /// is cached. Returns the class path to run the programs with.

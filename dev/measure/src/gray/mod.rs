@@ -26,6 +26,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::workspace;
 
+pub use self::probes::NO_DNS;
 use self::scenario::Scenario;
 pub use self::scenarios::SCENARIOS;
 use self::table::Outcome;

@@ -1,4 +1,4 @@
-//! Generates `docs/benchmarks.md` and its plot from the records.
+//! Generates `docs/benchmarks.md`, its plot, and `docs/benchmarks/ensembles.md` from the records.
 
 mod origin;
 mod plot;
@@ -10,46 +10,77 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 
 use crate::record::{Record, RecordStore};
-use crate::row::{Row, Section};
+use crate::row::Section;
 use crate::rows::ROWS;
-use crate::subject::Subject::{Null, Rookeeper};
+use crate::subject::Subject::{Java, Null, Rookeeper};
 use crate::summary::{self, Summary};
 use crate::{gray, published};
 
-/// Writes the page and its plot below `docs`.
+/// Writes the main page and its plot below `docs`. Returns the ids of the rows without records,
+/// which the page names as not measured.
 ///
 /// # Errors
-/// Returns an error, and writes nothing, if the records lack a figure of the page. A partial run
-/// therefore cannot remove published figures.
-pub fn write(docs: &Path, store: &RecordStore) -> Result<()> {
-    let all_metrics = |row: &'static Row| row.metrics.iter().map(|it| (row.id, it.key));
+/// Returns an error, and writes nothing, if one of the page's tables would be empty.
+pub fn write_main(docs: &Path, store: &RecordStore) -> Result<Vec<&'static str>> {
     let figures = published::TABLE.iter().flat_map(|it| it.metrics.iter().map(|key| (it.id, *key)));
-    let main = summarize(figures, store)?;
-    let leader = summarize(published::leader_cost_rows().flat_map(all_metrics), store)?;
-    let isolation = summarize(published::rows_of(Section::Isolation).flat_map(all_metrics), store)?;
-    let old = summarize(published::rows_of(Section::OldTrees).flat_map(all_metrics), store)?;
-    ensure_measured(main.iter().chain(&leader).chain(&isolation).chain(&old))?;
+    let (main, missing): (Vec<_>, Vec<_>) =
+        summarize(figures, store)?.into_iter().partition(is_measured);
+    let cloud = summarize_rows([published::CLOUD], store)?;
+    ensure_measured(cloud.iter().chain(missing.iter().filter(|_| main.is_empty())))?;
+
+    let missing = Vec::from_iter(per_row(&missing).map(|it| it.row));
+    let mut table = summary::comparison_table(&main);
+    if !missing.is_empty() {
+        let titles = Vec::from_iter(missing.iter().map(|row| row.title)).join("; ");
+        table += &format!("\nNot measured yet: {titles}.\n");
+    }
+
+    let rows = per_row(&main).chain(per_row(&cloud));
+    let records = Vec::from_iter(rows.flat_map(|it| named(it.row.title, it)));
+    let page = include_str!("main.md")
+        .replace("{table}", &table)
+        .replace("{cloud}", &summary::table(Section::Cloud, &cloud))
+        .replace("{origin}", &origin::describe(&records))
+        .replace("{flags}", &java_flags(&records));
+
+    fs::create_dir_all(docs.join("benchmarks"))?;
+    fs::write(docs.join("benchmarks/ratios.svg"), plot::ratios(per_row(&main))?)?;
+    fs::write(docs.join("benchmarks.md"), page)?;
+    Ok(missing.iter().map(|row| row.id).collect())
+}
+
+/// Writes the page on larger ensembles, isolation and gray failures below `docs`.
+///
+/// # Errors
+/// Returns an error, and writes nothing, if the records lack a figure of the page.
+pub fn write_ensembles(docs: &Path, store: &RecordStore) -> Result<()> {
+    let leader = summarize_rows(published::leader_cost_ids(), store)?;
+    let isolation = summarize_rows(published::ISOLATION.iter().copied(), store)?;
+    ensure_measured(leader.iter().chain(&isolation))?;
     let (gray_tables, gray_records) = gray::recorded_tables(store)?;
 
-    let mut records = Vec::from_iter(per_row(&main).flat_map(|it| named(it.row.title, it)));
-    records.extend(per_row(&leader).flat_map(|it| named("Larger ensembles", it)));
+    let mut records = Vec::from_iter(per_row(&leader).flat_map(|it| named("Larger ensembles", it)));
     records.extend(per_row(&isolation).flat_map(|it| named("Isolation", it)));
-    records.extend(per_row(&old).flat_map(|it| named("Large, old trees", it)));
     records.extend(gray_records.iter().map(|it| ("Gray failures", *it)));
+
     let rounds =
         gray_records.chunk_by(|a, b| a.subject == b.subject).map(|it| it.len().to_string());
-    let page = include_str!("template.md")
-        .replace("{table}", &summary::table(Section::Main, &main))
+    let page = include_str!("ensembles.md")
         .replace("{origin}", &origin::describe(&records))
         .replace("{leader}", &summary::leader_cost_table(&leader))
         .replace("{isolation}", &summary::table(Section::Isolation, &isolation))
-        .replace("{old}", &summary::table(Section::OldTrees, &old))
         .replace("{gray}", &gray_tables)
         .replace("{rounds}", &Vec::from_iter(BTreeSet::from_iter(rounds)).join(" or "));
-    let plot = plot::ratios(per_row(&main))?;
+
     fs::create_dir_all(docs.join("benchmarks"))?;
-    fs::write(docs.join("benchmarks/ratios.svg"), plot)?;
-    Ok(fs::write(docs.join("benchmarks.md"), page)?)
+    Ok(fs::write(docs.join("benchmarks/ensembles.md"), page)?)
+}
+
+/// Returns the flags that the JVMs of these records have run with, one per line.
+fn java_flags(records: &[(&str, &Record)]) -> String {
+    let of_java = records.iter().filter(|(_, record)| record.subject == Java);
+    let sets = BTreeSet::from_iter(of_java.filter_map(|(_, record)| record.version.as_deref()));
+    Vec::from_iter(sets.into_iter().map(|flags| flags.replace(' ', "\n"))).join("\n\n")
 }
 
 /// Returns the first summary of each row.
@@ -73,17 +104,26 @@ fn summarize<'a>(
         let ours = summary.records.iter().filter(|it| it.subject == Rookeeper);
         let rounds = BTreeSet::from_iter(ours.map(|it| it.round));
         summary.records.retain(|it| rounds.contains(&it.round));
-        summary.records.retain(|it| it.subject != Null || published::has_null_server(row));
+        summary.records.retain(|it| it.subject != Null);
         Some(summary)
     };
     figures.map(|it| summary(it).with_context(|| format!("unknown figure {it:?}"))).collect()
+}
+
+/// Summarizes all metrics of these rows.
+fn summarize_rows<'a>(
+    ids: impl IntoIterator<Item = &'a str>,
+    store: &RecordStore,
+) -> Result<Vec<Summary>> {
+    let rows = ids.into_iter().flat_map(|id| ROWS.iter().filter(move |row| row.id == id));
+    summarize(rows.flat_map(|row| row.metrics.iter().map(|it| (row.id, it.key))), store)
 }
 
 fn ensure_measured<'a>(summaries: impl Iterator<Item = &'a Summary>) -> Result<()> {
     let missing = BTreeSet::from_iter(summaries.filter(|it| !is_measured(it)).map(|it| it.row.id));
     ensure!(
         missing.is_empty(),
-        "the page is unchanged, because these rows have no records: {}; run `cargo xtask bench --published`",
+        "a page is unchanged, because these rows have no records: {}; run `cargo xtask bench --published`",
         Vec::from_iter(missing).join(" ")
     );
     Ok(())
@@ -92,7 +132,7 @@ fn ensure_measured<'a>(summaries: impl Iterator<Item = &'a Summary>) -> Result<(
 /// Returns true if each server that the page shows has a result or a recorded failure.
 fn is_measured(summary: &Summary) -> bool {
     let servers = summary.row.setup.subjects.iter().copied();
-    let mut shown = servers.filter(|it| *it != Null || published::has_null_server(summary.row));
+    let mut shown = servers.filter(|it| *it != Null);
     shown.all(|server| summary.median(server).is_some() || summary.has_failed(server))
 }
 
@@ -103,7 +143,7 @@ mod tests {
     use super::*;
     use crate::gray::SCENARIOS;
     use crate::plan::Plan;
-    use crate::subject::Subject::{self, Java};
+    use crate::subject::Subject;
 
     struct Docs {
         folder: TempDir,
@@ -137,9 +177,14 @@ mod tests {
             }
         }
 
+        /// Writes both pages, and returns them as one text.
         fn page(&self) -> Result<String> {
-            write(self.folder.path(), &self.store)?;
-            Ok(fs::read_to_string(self.folder.path().join("benchmarks.md"))?)
+            let docs = self.folder.path();
+            write_main(docs, &self.store)?;
+            write_ensembles(docs, &self.store)?;
+
+            let main = fs::read_to_string(docs.join("benchmarks.md"))?;
+            Ok(main + &fs::read_to_string(docs.join("benchmarks/ensembles.md"))?)
         }
 
         fn assert_once(&self, texts: &[&str]) {
@@ -154,27 +199,26 @@ mod tests {
         let value = if subject == Java { 100.0 } else { 800.0 };
         let metrics = ROWS.iter().find(|row| row.id == id).unwrap().metrics;
         let figures = metrics.iter().map(|it| (it.key.into(), value)).collect();
-        Record { subject, figures, ..Record::example(id, round, "abc") }
+        let version = (subject == Java).then(|| "-Done -Dtwo".into());
+        Record { subject, version, figures, ..Record::example(id, round, "abc") }
     }
 
     #[test]
     fn the_published_plan_fills_the_page() {
         Docs::after(3).assert_once(&[
-            "| set 32×16 | throughput | 100/s | 800/s | **8.0×** |  | 3 |",
-            "| multi of 10 sets 32×4 | throughput | 100/s | 800/s | **8.0×** | 800/s | 3 |",
-            "| expired sessions, worst round | 100 | 800 |  |  | 3 |",
-            "| disconnected sessions | 100 | 800 |  |  | 1 |",
+            "| set 32×16 | throughput | 100/s | 800/s | **8.0×** | 3 |",
+            "| expired sessions, worst round | 100 | 800 |  | 1 |",
+            "| zones, 1 ms | 100 sets/s at the leader, mean | 3 ms | 0.10 ms | 0.80 ms | **0.1×** | 3 |",
             "| 5 voters | 800 µs | 800 B | 800 µs | 800 B | 1 |",
-            "abc",
-            "a processor",
+            "```\n-Done\n-Dtwo\n```",
         ]);
     }
 
     #[test]
-    fn a_run_can_be_published_after_its_first_round() {
+    fn a_run_can_be_published_after_its_first_round_but_not_in_bold() {
         let mut docs = Docs::after(1);
         docs.add(Record { figures: [("ops_per_s".into(), 1.0)].into(), ..record("W3", Java, 1) });
-        docs.assert_once(&["| set 32×16 | throughput | 100/s | 800/s | **8.0×** |  | 1 |"]);
+        docs.assert_once(&["| set 32×16 | throughput | 100/s | 800/s | 8.0× | 1 |"]);
     }
 
     #[test]
@@ -199,7 +243,6 @@ mod tests {
         failed.machine.cpu = "another one".into();
         docs.add(failed);
         docs.assert_once(&[
-            "a processor",
             "- \"set 32×16\": 123 (2026-01-31), on the same machine.",
             "- part of \"Larger ensembles\": 456 (2026-01-31), on another one, a system;",
             "| 7 voters | 800 µs | 800 B | failed | failed |",
@@ -212,7 +255,7 @@ mod tests {
         let mut unfinished = record("C2", Java, 0);
         unfinished.figures.insert("unanswered".into(), 5.0);
         docs.add(unfinished);
-        docs.assert_once(&["| time to serve all | ≥100 s | 800 s | ≥**0.1×** |"]);
+        docs.assert_once(&["| time to serve all | ≥100 s | 800 s | ≥0.1× |"]);
     }
 
     #[test]
@@ -232,12 +275,16 @@ mod tests {
     }
 
     #[test]
-    fn incomplete_records_leave_the_page_unchanged() {
-        let mut docs = Docs::after(1);
+    fn a_row_without_records_is_named_or_leaves_its_page_unchanged() {
         // An interrupted run at a newer commit hides the older records of its row.
+        let mut docs = Docs::after(1);
         docs.add(Record { commit: "123".into(), ..record("W3", Java, 0) });
+        docs.assert_once(&["Not measured yet: set 32×16."]);
+
+        let mut docs = Docs::after(1);
+        docs.add(Record { commit: "123".into(), ..record("CL", Java, 0) });
         let error = docs.page().unwrap_err().to_string();
-        assert!(error.contains("no records: W3;"), "{error}");
+        assert!(error.contains("no records: CL;"), "{error}");
         assert_eq!(fs::read_dir(docs.folder.path()).unwrap().count(), 1);
     }
 }

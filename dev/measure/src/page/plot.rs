@@ -6,9 +6,11 @@ use plotters::style::text_anchor::{HPos, Pos, VPos};
 
 use crate::summary::{Spread, Summary};
 
-const TITLE: &str = "Improvement over Apache ZooKeeper";
-/// Width and height in pixels.
-const SIZE: (u32, u32) = (820, 550);
+const TITLE: &str = "Improvement over a tuned Apache ZooKeeper";
+/// Sizes in pixels.
+const WIDTH: u32 = 820;
+const FRAME_HEIGHT: u32 = 64;
+const BAR_HEIGHT: u32 = 20;
 const LABELS_WIDTH: u32 = 400;
 const TICKS: [f64; 9] = [0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0];
 const GRID: RGBColor = RGBColor(0xe0, 0xdc, 0xd6);
@@ -27,7 +29,8 @@ fn draw(bars: &[(String, Spread)], svg: &mut String) -> Result<()> {
         bars.iter().fold((1.0, 1.0), |(min, max), (_, it)| (it.min.min(min), it.max.max(max)));
     let range = min / 1.2..max * 1.2;
     let ticks = TICKS.into_iter().filter(|it| range.contains(it)).collect();
-    let root = SVGBackend::with_string(svg, SIZE).into_drawing_area();
+    let height = FRAME_HEIGHT + BAR_HEIGHT * u32::try_from(bars.len())?;
+    let root = SVGBackend::with_string(svg, (WIDTH, height)).into_drawing_area();
     root.fill(&WHITE)?;
     let mut chart = (ChartBuilder::on(&root).margin(8).margin_left(LABELS_WIDTH))
         .caption(TITLE, ("sans-serif", 17))

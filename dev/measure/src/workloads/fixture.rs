@@ -14,9 +14,10 @@ use super::report::{figures, load_figures, load_with_cpu};
 use super::running::RunningServer;
 use super::secure_port::SecurePort;
 use super::tool::{RunLength, Tool};
+use super::warm_up::{Jvms, WarmUp};
 use super::{Scale, console, recipes};
 use crate::record::Measurements;
-use crate::row::{HeavyClient, Setup, Traffic, TreeSpec, Work};
+use crate::row::{Setup, Traffic, TreeSpec, Work};
 use crate::subject::Subject;
 
 /// A setup that is running for one subject.
@@ -30,8 +31,6 @@ pub struct Fixture<'a> {
     pub(super) secure: Option<SecurePort>,
     /// The tree's path and the measurements of its fill.
     pub(super) filled: Option<(String, Measurements)>,
-    /// The request mixes for which a Java server has had its warm-up.
-    pub(super) warm_mixes: Vec<&'static str>,
 }
 
 impl<'a> Fixture<'a> {
@@ -48,16 +47,7 @@ impl<'a> Fixture<'a> {
         let folder = folder.to_path_buf();
         let secure = setup.uses_tls.then(|| SecurePort::new(&folder)).transpose()?;
         let running = RunningServer::start(subject, setup, &folder, secure.as_ref())?;
-        let mut fixture = Self {
-            setup,
-            subject,
-            scale,
-            folder,
-            running,
-            secure,
-            filled: None,
-            warm_mixes: Vec::new(),
-        };
+        let mut fixture = Self { setup, subject, scale, folder, running, secure, filled: None };
         if let (Some(tree), true) = (setup.tree, subject != Subject::Null) {
             fixture.filled = Some(fixture.fill(tree)?);
         }
@@ -95,7 +85,22 @@ impl<'a> Fixture<'a> {
     /// # Errors
     /// Returns an error if a server or the tool fails.
     pub fn work(&mut self, work: &Work) -> Result<Measurements> {
-        self.warm_up_jvm(work)?;
+        let jvms = self.jvms();
+        match WarmUp::of(work) {
+            WarmUp::Repeat => return jvms.repeat_until_warm(|| self.run(work)),
+            WarmUp::Before => {
+                jvms.warm_up(&self.tool(), &self.running.connect_string(), self.scale)?;
+            }
+            WarmUp::None => {}
+        }
+        self.run(work)
+    }
+
+    pub(super) fn jvms(&self) -> Jvms {
+        Jvms::among(self.running.pids(), self.subject, self.scale)
+    }
+
+    fn run(&mut self, work: &Work) -> Result<Measurements> {
         match work {
             Work::Fill => {
                 let (_, figures) = self.filled.as_ref().context("the null server holds no tree")?;
@@ -118,6 +123,8 @@ impl<'a> Fixture<'a> {
                 load_figures(&tool.load(traffic, self.length(), self.path())?)
             }
             Work::DeepLoad(traffic) => self.deep_load(traffic),
+            Work::SmallestHeap(traffic) => self.smallest_heap(traffic),
+            Work::IdleCpu => self.idle_cpu(),
             Work::SessionFailover(count) => self.session_failover(self.scale.count(*count)),
             Work::Failover(cause) => self.failover(*cause),
             Work::Rejoin(traffic, missed) => self.rejoin(traffic, *missed),
@@ -152,7 +159,7 @@ impl<'a> Fixture<'a> {
             }
             Work::OldTree(work) => self.old_tree(*work),
             Work::Growth => self.growth(),
-            Work::Trial(_) => anyhow::bail!("a trial belongs to the failover section"),
+            Work::Trial(_) => anyhow::bail!("a trial starts its own ensemble"),
             Work::ConsoleDirectory => {
                 let path = self.path().context("the setup has no tree")?;
                 console::open_directory(self.address(), path, &self.folder)
@@ -163,24 +170,10 @@ impl<'a> Fixture<'a> {
         }
     }
 
-    /// Gives the JIT compiler extra time before the first load of each mix, because gets do not
-    /// warm up the code for sets.
-    fn warm_up_jvm(&mut self, work: &Work) -> Result<()> {
-        let (Work::Load(traffic)
-        | Work::LoadWithCpu(traffic)
-        | Work::LoadOnFollower(traffic)
-        | Work::Isolation(HeavyClient::Load(traffic), _)) = work
-        else {
-            return Ok(());
-        };
-        if self.subject != Subject::Java || self.warm_mixes.contains(&traffic.mix) {
-            return Ok(());
-        }
-        self.warm_mixes.push(traffic.mix);
-
-        let traffic = Traffic { connections: 32, outstanding: 16, ..*traffic };
-        let length = RunLength::Time { measured: 4 * self.scale.warm_up, warm_up: Duration::ZERO };
-        self.tool().load(&traffic, length, self.path()).map(drop)
+    fn deep_load(&self, traffic: &Traffic) -> Result<Measurements> {
+        let servers = self.running.connect_string();
+        let traffic = Traffic { outstanding: self.scale.count(traffic.outstanding), ..*traffic };
+        load_figures(&self.tool().spread_load(&servers, &traffic, self.length(), self.path())?)
     }
 
     pub(super) fn address(&self) -> SocketAddr {

@@ -22,8 +22,7 @@ impl Fixture<'_> {
         let arguments = [
             format!("{option}={}", self.scale.count(size)),
             format!("--seconds={}", self.scale.measured.as_secs_f64()),
-            // The server is new, and an application has more paths for a JIT compiler than a get.
-            format!("--warm-up={}", 3.0 * self.scale.warm_up.as_secs_f64()),
+            format!("--warm-up={}", self.scale.warm_up.as_secs_f64()),
         ];
         load_figures(&self.tool().run(name, &arguments.each_ref().map(String::as_str))?)
     }
@@ -73,14 +72,7 @@ impl Fixture<'_> {
                 .property(format!("zookeeper.nio.numSelectorThreads={threads}"));
             let kind = self.subject.kind().context("the null server has one thread")?;
             let running = RunningServer::Standalone(Server::start(kind, &settings)?);
-            let mut fixture = Fixture {
-                running,
-                folder,
-                secure: None,
-                filled: None,
-                warm_mixes: Vec::new(),
-                ..*self
-            };
+            let mut fixture = Fixture { running, folder, secure: None, filled: None, ..*self };
             let tree = TreeSpec { keys: 100_000, shape: "flat", value_bytes: Some(100) };
             fixture.filled = Some(fixture.fill(tree)?);
             let seconds = fixture.cpu_s_per_million(traffic, operations)?;

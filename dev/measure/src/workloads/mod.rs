@@ -7,11 +7,13 @@ mod running;
 mod scale;
 mod secure_port;
 mod tool;
+mod warm_up;
 
+mod cloud;
 mod console;
-mod deep;
 mod failover;
 mod fixture;
+mod footprint;
 mod history;
 mod isolation;
 mod listing;
@@ -62,7 +64,7 @@ impl<'a> Workbench<'a> {
         scale: &'a Scale,
         folder: &'a Path,
     ) -> Result<Self> {
-        if setup.section == Section::Failover {
+        if matches!(setup.section, Section::Failover | Section::Cloud) {
             return Ok(Self::PerTrial(TrialSite { setup, subject, scale, folder }));
         }
         if subject == Subject::Etcd {
@@ -87,7 +89,7 @@ impl<'a> Workbench<'a> {
                 let folder = tempfile::tempdir_in(site.folder)?;
                 TrialSite { folder: folder.path(), ..*site }.run(*trial)
             }
-            (Self::PerTrial(_), _) => anyhow::bail!("the failover section has only trials"),
+            (Self::PerTrial(_), _) => anyhow::bail!("this section has only trials"),
         }
     }
 }

@@ -15,13 +15,13 @@ use compat::{Server, Settings, ports, workspace};
 
 use super::overhead;
 use super::secure_port::SecurePort;
+use crate::java;
 use crate::row::{Section, Setup};
 use crate::subject::Subject;
 
 /// Returns the settings of a server for `setup` in `folder`.
 pub fn settings(setup: &Setup, folder: &Path) -> Settings {
-    let mut settings =
-        Settings { jvm: vec![format!("-Xmx{}", setup.heap)], ..Settings::new(folder) };
+    let mut settings = java::settings(folder, setup.heap);
     settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
     if matches!(setup.section, Section::Operations | Section::History) {
         settings.lines.extend(overhead::metrics_lines());
@@ -125,6 +125,23 @@ impl RunningServer {
     /// Returns an error if the process no longer exists.
     pub fn usage(&self) -> Result<Usage> {
         Usage::of(self.pid())
+    }
+
+    /// Returns the process ids of all servers.
+    pub fn pids(&self) -> Vec<u32> {
+        match self {
+            Self::Replicated(ensemble, _) => ensemble.servers.values().map(Server::pid).collect(),
+            Self::Standalone(_) | Self::Null(_) => vec![self.pid()],
+        }
+    }
+
+    /// Returns a connect string of all servers. The leader comes first, so that it gets the same
+    /// share of the connections in every round.
+    pub fn connect_string(&self) -> String {
+        match self {
+            Self::Replicated(ensemble, leader) => ensemble.addrs(&ensemble.ids_from(*leader)),
+            Self::Standalone(_) | Self::Null(_) => self.address().to_string(),
+        }
     }
 
     /// Returns the process id of the server, or of the ensemble's leader.

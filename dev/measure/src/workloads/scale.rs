@@ -9,7 +9,7 @@ use crate::row::TreeSpec;
 pub struct Scale {
     /// Measured time of each load.
     pub measured: Duration,
-    /// Unmeasured time before each load, for the JVM's JIT compiler.
+    /// Unmeasured time before each load.
     pub warm_up: Duration,
     /// Counts of znodes, sessions, watches and operations are divided by this.
     pub divisor: u32,

@@ -1,6 +1,5 @@
 //! Workloads with many sessions, watches or misbehaving clients.
 
-use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
@@ -119,12 +118,12 @@ impl Fixture<'_> {
 
     /// Returns the server's RSS, or the size of a JVM's live objects. A JVM's RSS does not grow
     /// while new objects fit into heap that garbage has made resident.
-    fn used_bytes(&self) -> Result<u64> {
+    pub(super) fn used_bytes(&self) -> Result<u64> {
         if self.subject != Subject::Java {
             return Ok(self.running.usage()?.rss_bytes);
         }
         // The histogram follows a full collection, and ends with `Total OBJECTS BYTES`.
-        let (mut jcmd, mut last) = (Command::new("jcmd"), String::new());
+        let (mut jcmd, mut last) = (crate::java::tool("jcmd"), String::new());
         jcmd.args([&self.running.pid().to_string(), "GC.class_histogram"]);
         let status =
             process::run_lines(&mut jcmd, JCMD_DEADLINE, |line| line.clone_into(&mut last))?;

@@ -1,4 +1,4 @@
-//! The workloads of the failover section. Each starts its own ensemble.
+//! The workloads of the failover and cloud sections. Each starts its own ensemble.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,7 +12,7 @@ use compat::curator_load::CuratorLoad;
 use compat::ensemble::{Ensemble, EnsembleBuilder};
 use compat::harness::usage::Usage;
 use compat::network::Network;
-use compat::{Server, process, workspace};
+use compat::{Server, Settings, process, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 
@@ -21,8 +21,9 @@ use super::report::{figures, number};
 use super::restarts::logged_snapshots;
 use super::tool::{RunLength, Tool};
 use super::{Scale, running};
+use crate::gray::NO_DNS;
 use crate::record::Measurements;
-use crate::row::{LeaderFault, Setup, Traffic, Trial};
+use crate::row::{LeaderFault, Section, Setup, Traffic, Trial};
 use crate::rows::ROWS;
 use crate::subject::Subject;
 
@@ -30,7 +31,7 @@ use crate::subject::Subject;
 const MARGIN: Duration = Duration::from_millis(500);
 
 /// Time limit for a trial in another process, and for a purge.
-const DEADLINE: Duration = Duration::from_secs(300);
+const DEADLINE: Duration = Duration::from_secs(1800);
 
 /// Seconds of load between two purges. Ten minutes of logs and snapshots could fill the disk.
 const SLICE_S: u32 = 30;
@@ -50,18 +51,27 @@ struct IsolatedTrial {
     setup: String,
     subject: Subject,
     folder: PathBuf,
+    is_smoke: bool,
 }
 
-/// Runs [`Trial::DropPackets`] in a process that is the router of its own network, and prints the
-/// pause in seconds.
+/// Runs [`Trial::DropPackets`] or [`Trial::Cloud`] in a process that is the router of its own
+/// network, and prints the measurements as its last line.
 ///
 /// # Errors
 /// Returns an error if `argument` is malformed or the trial fails.
 pub fn run_isolated(argument: &str) -> Result<()> {
-    let IsolatedTrial { setup, subject, folder } = serde_json::from_str(argument)?;
+    let IsolatedTrial { setup, subject, folder, is_smoke } = serde_json::from_str(argument)?;
     let setup = ROWS.iter().map(|row| row.setup).find(|it| it.name == setup).context(setup)?;
-    let site = TrialSite { setup, subject, scale: &Scale::FULL, folder: &folder };
-    println!("{}", site.silent_leader(Some(&Network::new(setup.members)?))?.as_secs_f64());
+    let scale = if is_smoke { &Scale::SMOKE } else { &Scale::FULL };
+    let site = TrialSite { setup, subject, scale, folder: &folder };
+
+    let network = Network::new(setup.members)?;
+    let found = if setup.section == Section::Cloud {
+        site.cloud_latencies(&network)?
+    } else {
+        figures([("pause_s", site.silent_leader(Some(&network))?.as_secs_f64())])
+    };
+    println!("{}", serde_json::to_string(&found)?);
     Ok(())
 }
 
@@ -75,7 +85,7 @@ impl TrialSite<'_> {
             Trial::PauseLeader => {
                 Ok(figures([("pause_s", self.silent_leader(None)?.as_secs_f64())]))
             }
-            Trial::DropPackets => Ok(figures([("pause_s", self.in_own_network()?)])),
+            Trial::DropPackets | Trial::Cloud => self.in_own_network(),
             Trial::Curator(fault) => self.curator(fault),
             Trial::Idle => self.idle(),
             Trial::Saturate(traffic, seconds) => {
@@ -99,11 +109,15 @@ impl TrialSite<'_> {
         Ok(builder.settings(|folder| running::settings(self.setup, folder)))
     }
 
-    fn start(&self, network: Option<&Network>) -> Result<Ensemble> {
-        match network {
-            Some(network) => self.builder()?.network(network).start(),
-            None => self.builder()?.default_history().start(),
-        }
+    pub(super) fn start(&self, network: Option<&Network>) -> Result<Ensemble> {
+        let builder = self.builder()?.default_history();
+        let Some(network) = network else { return builder.start() };
+
+        let without_dns = |_, mut settings: Settings| {
+            settings.jvm.push(NO_DNS.into());
+            settings
+        };
+        builder.network(network).customize(without_dns).start()
     }
 
     fn start_with_delay(&self, one_way: Duration) -> Result<Ensemble> {
@@ -115,9 +129,12 @@ impl TrialSite<'_> {
         Ok(ensemble)
     }
 
-    fn in_own_network(&self) -> Result<f64> {
+    fn in_own_network(&self) -> Result<Measurements> {
         let (setup, folder) = (self.setup.name.to_owned(), self.folder.to_owned());
-        let trial = serde_json::to_string(&IsolatedTrial { setup, subject: self.subject, folder })?;
+        let is_smoke = self.scale.divisor > 1;
+        let trial = IsolatedTrial { setup, subject: self.subject, folder, is_smoke };
+        let trial = serde_json::to_string(&trial)?;
+
         let mut again = Network::router_command()?;
         again.args(["--isolated", &trial]);
         let mut output = String::new();
@@ -125,7 +142,7 @@ impl TrialSite<'_> {
             output = format!("{output}{line}\n");
         })?;
         ensure!(status.success(), "{output}");
-        output.trim().parse().context(output)
+        serde_json::from_str(output.lines().last().unwrap_or_default()).context(output)
     }
 
     /// Drops the leader's packets on `network`, or pauses the leader if there is none. Returns how

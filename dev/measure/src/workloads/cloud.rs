@@ -1,0 +1,164 @@
+//! The latencies of an ensemble on slow disks and long links, in a network of its own.
+
+use std::net::SocketAddr;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use compat::client::{Session, watch_body};
+use compat::delay_line::DelayLine;
+use compat::ensemble::Ensemble;
+use compat::network::Network;
+use compat::{ChildProcess, Server, class_path, java, javac};
+use wire::{CreateMode, OpCode};
+
+use super::Scale;
+use super::isolation::{SESSION_TIMEOUT_MS, percentile_us, request, send_all, set};
+use super::report::number;
+use super::tool::Tool;
+use super::trials::TrialSite;
+use super::warm_up::Jvms;
+use crate::cloud_cases::{CASES, Case, Probe};
+use crate::gray::NO_DNS;
+use crate::record::Measurements;
+use crate::row::TreeSpec;
+
+const SMALL_VALUES: TreeSpec = TreeSpec { keys: 1000, shape: "flat", value_bytes: Some(100) };
+const LARGE_VALUES: TreeSpec = TreeSpec { keys: 10, shape: "flat", value_bytes: Some(100_000) };
+
+/// The most requests in flight of an open loop. Only a server that falls behind reaches it.
+const OUTSTANDING_MAX: &str = "4000";
+
+/// After this time without traffic, TCP starts slowly again.
+const IDLE_TIME: Duration = Duration::from_secs(2);
+
+/// How often the pipeline is sent.
+const PIPELINES: usize = 11;
+
+/// A running ensemble with its trees.
+struct Cloud<'a> {
+    scale: &'a Scale,
+    /// The leader, and then the followers.
+    members: Vec<SocketAddr>,
+    /// The tool for the leader.
+    tool: Tool,
+    small_tree: String,
+    large_tree: String,
+}
+
+impl TrialSite<'_> {
+    /// Measures all cases on one ensemble. This process must be the router of `network`.
+    pub(super) fn cloud_latencies(&self, network: &Network) -> Result<Measurements> {
+        let line = DelayLine::start(network)?;
+        line.set_round_trip(CASES[0].place.round_trip);
+        let ensemble = self.start(Some(network))?;
+        let cloud = Cloud::prepare(self, &ensemble)?;
+
+        let pids = ensemble.servers.values().map(Server::pid).collect();
+        let jvms = Jvms::among(pids, self.subject, self.scale);
+        line.set_round_trip(Duration::ZERO);
+        jvms.warm_up(&cloud.tool, &ensemble.connect_string(), self.scale)?;
+
+        let mut found = Measurements::new();
+        for case in CASES {
+            line.set_round_trip(case.place.round_trip);
+            let latency_us = jvms.repeat_until_warm(|| cloud.measure(case));
+            found.insert(case.key.into(), latency_us.context(case.key)?);
+        }
+
+        ensure!(ensemble.addr(ensemble.leader()?) == cloud.members[0], "the leader has changed");
+        Ok(found)
+    }
+}
+
+impl<'a> Cloud<'a> {
+    fn prepare(site: &TrialSite<'a>, ensemble: &Ensemble) -> Result<Cloud<'a>> {
+        let members = ensemble.socket_addrs(&ensemble.leader_first()?);
+        let tool =
+            Tool { address: members[0], secure: None, subject: site.subject, value_bytes: 100 };
+
+        let (small_tree, _) = tool.fill(SMALL_VALUES)?;
+        let (large_tree, _) = tool.fill(LARGE_VALUES)?;
+        Ok(Cloud { scale: site.scale, members, tool, small_tree, large_tree })
+    }
+
+    /// Returns the case's latency in microseconds.
+    fn measure(&self, case: &Case) -> Result<f64> {
+        let small = self.small_tree.as_str();
+        match case.probe {
+            Probe::SetAtLeader => self.open_loop(0, small, "set=100", 100, "mean"),
+            Probe::SetAtFollower => self.open_loop(1, small, "set=100", 100, "mean"),
+            Probe::Sync => self.open_loop(1, small, "sync=100", 100, "mean"),
+            Probe::BusySession => self.open_loop(1, small, "get=90,set=10", 3000, "mean"),
+            Probe::LargeSets => {
+                thread::sleep(IDLE_TIME / self.scale.divisor);
+                self.open_loop(1, &self.large_tree, "set=100", 20, "p99")
+            }
+            Probe::Pipeline => self.pipeline(),
+            Probe::LockHandOver => self.lock_hand_over(),
+        }
+    }
+
+    /// Runs one session on a fixed schedule. Its start counts, because users have bursts too.
+    fn open_loop(
+        &self,
+        member: usize,
+        tree: &str,
+        mix: &str,
+        per_second: u32,
+        statistic: &str,
+    ) -> Result<f64> {
+        // Even the smallest scale must span several round trips.
+        let seconds = self.scale.measured.as_secs_f64().max(1.0);
+        let arguments = format!(
+            "--at {tree} --mix {mix} --rate {per_second} -p {OUTSTANDING_MAX} --seconds {seconds} \
+             --warm-up 0"
+        );
+
+        let tool = Tool { address: self.members[member], ..self.tool.clone() };
+        let report = tool.run("load", &Vec::from_iter(arguments.split(' ')))?;
+        number(&report, &["latency_us", statistic])
+    }
+
+    /// Returns the median time for 90 times a set and nine gets, on a server that has a large value.
+    fn pipeline(&self) -> Result<f64> {
+        let mut session = Session::open(self.members[1], SESSION_TIMEOUT_MS)?;
+        let small = session.create("/small-", &[0; 100], CreateMode::EphemeralSequential)?;
+        let large =
+            session.create("/large-", &vec![0; 1_000_000], CreateMode::EphemeralSequential)?;
+        session.get_data(&large, false)?;
+
+        let mut group = vec![(OpCode::GetData, watch_body(&small, false)); 10];
+        group[0] = request(&set(small, &[1; 100]));
+        let requests = Vec::from_iter(group.iter().cycle().take(900).cloned());
+
+        let mut times = Vec::new();
+        for _ in 0..PIPELINES {
+            let started = Instant::now();
+            send_all(&mut session, &requests)?;
+            times.push(started.elapsed());
+
+            // This lets the JVM's share of compiling be measured over seconds, as in other cases.
+            thread::sleep(self.scale.measured / 20);
+        }
+
+        session.close()?;
+        Ok(percentile_us(&mut times, 50))
+    }
+
+    fn lock_hand_over(&self) -> Result<f64> {
+        let mut session = Session::open(self.members[1], SESSION_TIMEOUT_MS)?;
+        let path = session.create("/lock-", b"", CreateMode::PersistentSequential)?;
+        session.close()?;
+
+        let classes = javac::compile(&class_path("curator"), &["LockHandOver"])?;
+        let mut clients = java(&classes, "LockHandOver");
+        clients.env("JAVA_TOOL_OPTIONS", format!("-Dzookeeper.log.level=OFF {NO_DNS}"));
+        clients.args(self.members[1..].iter().map(SocketAddr::to_string));
+        clients.args([path, self.scale.measured.as_millis().to_string()]);
+
+        let line = ChildProcess::start(&mut clients)?.wait_for_line("median ")?;
+        let median = line.strip_prefix("median ").and_then(|it| it.trim().parse().ok());
+        median.with_context(|| format!("not a median: {line}"))
+    }
+}
