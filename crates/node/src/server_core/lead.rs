@@ -33,6 +33,11 @@ impl ServerCore {
 
                 let is_confirmed = member.is_some_and(|member| member.peer.is_confirmed_by(from));
                 leader.queue_forwarded_sync(from, preparer.last_zxid(), is_confirmed);
+
+                // Without a ping or a pending transaction, nothing else would complete it.
+                if is_confirmed {
+                    self.complete_syncs(cx);
+                }
             }
             Some(OpCode::CreateSession) => {
                 leader.owners.assign(session, None, (Some(from), None), now.mono_ms);

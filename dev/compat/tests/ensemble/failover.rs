@@ -216,6 +216,31 @@ fn a_timeout_of_zero_on_one_voter_turns_fast_failover_off() -> Result<()> {
     check_turned_off(&ours(3), "rookeeper.failoverTimeout=0")
 }
 
+/// Without fast failover, the leader's only other pings are one per tick.
+#[test]
+fn only_a_sync_whose_sender_completes_a_quorum_needs_no_ping() -> Result<()> {
+    const SYNCS: usize = 40;
+    let settings = |folder: &Path| Settings::new(folder).line("rookeeper.failoverTimeout=0");
+    let ensemble = Ensemble::of(&ours(4)).settings(settings).observers(1).recorded().start()?;
+    let leader = ensemble.leader()?;
+    let follower = if leader == 1 { 2 } else { 1 };
+
+    let count_pings = || {
+        let is_ping = |it: &&Message| it.body.to_string().starts_with("PING");
+        recorded(&ensemble).iter().filter(|it| it.to == i64::from(follower)).filter(is_ping).count()
+    };
+    let pings_for_syncs_at = |member: Id| -> Result<usize> {
+        let mut session = Session::open(ensemble.addr(member), 30_000)?;
+        let before = count_pings();
+        (0..SYNCS).try_for_each(|_| session.sync("/"))?;
+        Ok(count_pings() - before)
+    };
+
+    let pings = [pings_for_syncs_at(follower)?, pings_for_syncs_at(OBSERVER)?];
+    ensure!(pings[0] < SYNCS / 2 && pings[1] > SYNCS / 2, "{pings:?}");
+    Ok(())
+}
+
 /// The first member has `line`, and does not support fast failover. A paused leader is then
 /// replaced after `syncLimit`, and clients are disconnected.
 fn check_turned_off(kinds: &[Kind], line: &str) -> Result<()> {
