@@ -320,7 +320,10 @@ fn init_connection(
     }
 
     let subject = transport.tls().and_then(|stream| stream.peer_subject());
-    let outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
+    let mut outbox = Outbox::new(transport.clone(), &driver.memory.output, buffers);
+    if context.settings.keeper_extensions {
+        outbox.budget.allow_long_reply();
+    }
 
     let state = new_state(context, conn, peer);
     let client = ConnectionHandle::new(state, peer, outbox, driver.clock);

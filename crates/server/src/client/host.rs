@@ -139,7 +139,7 @@ impl ConnectionHost for Host<'_> {
 
         let mut count = 0;
         let unsent_before = outbox.unsent_bytes();
-        outbox.append(recorder, |out| {
+        outbox.append_within_share(recorder, |out| {
             out.reserve(BATCH_BYTES);
             let mut end = out.len();
             while let Some((answered, body, bytes_read)) = reads.serve_next(&replica, out) {
@@ -164,7 +164,6 @@ impl ConnectionHost for Host<'_> {
             }
         });
 
-        outbox.allow_unsent();
         *reply_bytes = outbox.unsent_bytes().saturating_sub(unsent_before);
         stats.received += count;
         recorder.direct_reads_answered(count);

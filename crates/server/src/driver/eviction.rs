@@ -9,7 +9,6 @@ use crate::driver::Driver;
 use crate::memory::{MemoryBudget, guaranteed_connections, guaranteed_sessions, headroom};
 use crate::metrics::Refusal;
 use crate::net::connection_handle::ConnectionHandle;
-use crate::net::outbox::Outbox;
 
 /// The typical size of a watch on a znode that many clients watch.
 const WATCH_BYTES: usize = 4;
@@ -26,7 +25,6 @@ impl Driver {
         {
             links.close_lagging(pre_image_bytes);
         }
-        self.evict_stalled_readers();
         self.enforce_output_limit();
 
         let has_excess = is_critical && self.has_excess_connections();
@@ -84,33 +82,15 @@ impl Driver {
             return;
         }
 
-        self.evict_lagging(bytes_max / 4 * 3, |_| true);
-    }
-
-    /// Each connection may exceed its share by one reply, which can be long. If that overdraws the
-    /// pool, disconnects the slow clients that do not read theirs.
-    fn evict_stalled_readers(&self) {
-        let bytes_max = MemoryBudget::CLIENT_OUTPUT.bytes();
-        if self.memory.output.bytes() > bytes_max {
-            self.evict_lagging(bytes_max, Outbox::is_stalled);
-        }
-    }
-
-    /// Disconnects selected clients until all output is within `bytes_max`, first those that have
-    /// not read for longest.
-    fn evict_lagging(&self, bytes_max: usize, is_selected: fn(&Outbox) -> bool) {
-        let lagging_since = |client: &ConnectionHandle| {
-            let outbox = client.outbox.lock();
-            outbox.lagging_since().filter(|_| is_selected(&outbox))
-        };
-
         let clients: Vec<_> = self.lock().clients.values().cloned().collect();
-        let mut lagging: Vec<_> =
-            clients.iter().filter_map(|client| Some((lagging_since(client)?, client))).collect();
+        let mut lagging: Vec<_> = clients
+            .iter()
+            .filter_map(|client| Some((client.outbox.lock().lagging_since()?, client)))
+            .collect();
         lagging.sort_unstable_by_key(|(since, _)| *since);
 
         for (_, client) in lagging {
-            if self.memory.output.bytes() <= bytes_max {
+            if output.bytes() <= bytes_max / 4 * 3 {
                 break;
             }
             evict(client, "closing slow client");

@@ -187,15 +187,13 @@ impl Sink for DriverShell<'_> {
         let Some(client) = self.clients.get(&conn) else { return true };
         let mut outbox = client.outbox.lock();
 
-        let is_within_share = !outbox.is_at_share(0);
-        if !is_within_share && !is_forced {
+        let was_open = if !outbox.is_at_share(0) {
+            outbox.append_within_share(self.recorder, write)
+        } else if is_forced {
+            outbox.append(self.recorder, write)
+        } else {
             return false;
-        }
-
-        let was_open = outbox.append(self.recorder, write);
-        if is_within_share {
-            outbox.allow_unsent();
-        }
+        };
 
         if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
             self.dirty.push(client.clone());

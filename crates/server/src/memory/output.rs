@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use node::{Backpressure, OUTPUT_SHARE_BYTES_MAX};
 
@@ -21,9 +21,6 @@ const SHARE_FACTOR: usize = 3;
 
 /// A client is slow if it has this much unsent, beside the replies that were within its share.
 const SLOW_CLIENT_BYTES: usize = 3 * MIB;
-
-/// A client that has read nothing for this long does not count as reading.
-const STALL_TIME: Duration = Duration::from_secs(1);
 
 /// A slow client with this much is always disconnected. Its watch events cannot be dropped, and
 /// memory is shared.
@@ -53,6 +50,7 @@ pub(crate) struct OutputUsage {
     bytes: usize,
     /// The part of `bytes` that counts against the limits of slow clients.
     backlog: usize,
+    is_long_reply_allowed: bool,
     since: Option<Instant>,
 }
 
@@ -71,7 +69,13 @@ impl OutputBudget {
     }
 
     pub(crate) fn register(&self) -> OutputUsage {
-        OutputUsage { total: self.clone(), bytes: 0, backlog: 0, since: None }
+        OutputUsage {
+            total: self.clone(),
+            bytes: 0,
+            backlog: 0,
+            is_long_reply_allowed: false,
+            since: None,
+        }
     }
 
     pub(crate) fn set_pool_bytes(&self, bytes: usize) {
@@ -105,11 +109,22 @@ impl OutputUsage {
         self.update(bytes, allowed_bytes);
     }
 
+    /// Exempts the reply that crosses the share from the limits of slow clients, however long it is.
+    /// One of Keeper's can exceed them before the client could read any of it (C-219). The limit on
+    /// all output still applies.
+    pub(crate) fn allow_long_reply(&mut self) {
+        self.is_long_reply_allowed = true;
+    }
+
     /// Updates the client's unsent bytes after a reply that began within its share. They do not
-    /// make it slow, because it could not yet read that reply, however long it is (C-219). The
-    /// limit on all output still applies.
+    /// make it slow, unless that reply is long and ends beyond the share.
     pub(crate) fn allow(&mut self, bytes: usize) {
-        self.update(bytes, bytes);
+        let is_long = bytes > self.bytes + SLOW_CLIENT_BYTES && !self.is_long_reply_allowed;
+        self.set(bytes);
+
+        if !(is_long && self.exceeds_share(bytes)) {
+            self.update(bytes, bytes);
+        }
     }
 
     fn update(&mut self, bytes: usize, allowed_bytes: usize) {
@@ -137,12 +152,6 @@ impl OutputUsage {
     /// Since when the client has had unsent output, and has read none of it.
     pub(crate) fn since(&self) -> Option<Instant> {
         self.since
-    }
-
-    /// True if the client has as much unsent as a slow one, even if it asked for that, and is not
-    /// reading.
-    pub(crate) fn is_stalled(&self) -> bool {
-        self.bytes > SLOW_CLIENT_BYTES && self.since.is_some_and(|it| it.elapsed() > STALL_TIME)
     }
 
     /// True if a slow client must be disconnected: it exceeds the per-client limit, or the slow
@@ -198,7 +207,7 @@ mod tests {
     fn replies_within_the_share_make_no_client_slow_but_events_do() {
         let budget = budget_of(8 * MIB);
         let mut client = budget.register();
-        client.allow(100 * MIB);
+        (1..=100).for_each(|replies| client.allow(replies * MIB));
         client.set(102 * MIB);
         assert!(!client.is_over_limit());
 
@@ -206,6 +215,19 @@ mod tests {
         client.set(MIB);
         client.set(10 * MIB);
         assert!(client.is_over_limit());
+    }
+
+    /// C-219
+    #[test]
+    fn a_long_reply_beyond_the_share_makes_a_client_slow_unless_it_is_allowed() {
+        let budget = budget_of(64 * MIB);
+        let mut clients = [(); 3].map(|()| budget.register());
+        clients[1].allow_long_reply();
+
+        for (client, reply_mib) in clients.iter_mut().zip([40, 200, 200]) {
+            client.allow(reply_mib * MIB);
+        }
+        assert_eq!(clients.each_ref().map(OutputUsage::is_over_limit), [false, false, true]);
     }
 
     #[test]

@@ -45,7 +45,7 @@ pub(crate) struct Outbox<S = Transport> {
     buffer: SendBuffer,
     /// The pool that the buffer is taken from, and returned to when it is empty.
     pool: BufferPool,
-    budget: OutputUsage,
+    pub(crate) budget: OutputUsage,
     stage: Stage,
     /// Set if the client expects 64-bit xids.
     pub(crate) wide_replies: Option<Box<WideReplies>>,
@@ -125,9 +125,15 @@ impl<S: Socket> Outbox<S> {
         self.earlier.push_back(full);
     }
 
-    /// Records that the replies just appended began within the client's share.
-    pub(crate) fn allow_unsent(&mut self) {
+    /// Appends replies to reads that begin within the client's share.
+    pub(crate) fn append_within_share(
+        &mut self,
+        recorder: &Recorder,
+        write: impl FnOnce(&mut Vec<u8>),
+    ) -> bool {
+        let was_open = self.append(recorder, write);
         self.budget.allow(self.unsent_bytes());
+        was_open
     }
 
     /// Appends output without a reply header: a handshake response or the answer to a four-letter
@@ -199,10 +205,6 @@ impl<S: Socket> Outbox<S> {
 
     pub(crate) fn lagging_since(&self) -> Option<Instant> {
         self.budget.since()
-    }
-
-    pub(crate) fn is_stalled(&self) -> bool {
-        self.budget.is_stalled()
     }
 
     pub(crate) fn is_open(&self) -> bool {

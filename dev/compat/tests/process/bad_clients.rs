@@ -130,7 +130,9 @@ fn slow_readers_are_disconnected_before_memory_fills() {
     let part = MultiHeader { op: OpCode::GetData.code(), done: false, err: -1 };
     let part = [encoded(&part), watch_body("/large", false)].concat();
     let all = [part.repeat(60), encoded(&MultiHeader::END)].concat();
-    let slow_readers: Vec<Session> = (0..16)
+
+    // The first nine fit into their shares, and ten more into the limit of slow clients.
+    let slow_readers: Vec<Session> = (0..22)
         .map(|_| {
             let mut session = Session::open(server.addr(), 30_000).unwrap();
             session.queue(OpCode::MultiRead, &all);

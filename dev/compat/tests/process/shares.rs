@@ -2,6 +2,7 @@
 //! disconnected, and the server must stay within its memory limit.
 
 use std::thread;
+use std::time::Duration;
 
 use compat::client::{Session, encoded, watch_body};
 use compat::slow_disk::{STALL_FILE, with_fsync_delay};
@@ -120,5 +121,24 @@ fn many_clients_with_large_reads_between_writes_are_all_served() {
             scope.spawn(move || read(session));
         }
     });
+    assert_no_eviction(&server);
+}
+
+#[test]
+fn clients_that_pause_within_their_shares_are_served_afterward() {
+    let folder = folder();
+    let server = start_with_value(&folder, LARGE);
+
+    let mut sessions = Vec::from_iter((0..8).map(|_| open(&server)));
+    for session in &mut sessions {
+        queue_gets(session, 40);
+        session.connection.flush().unwrap();
+    }
+
+    // As in a garbage collection. The shares and each client's last reply overdraw the pool.
+    thread::sleep(Duration::from_secs(2));
+    for session in &mut sessions {
+        assert_eq!(count_large_replies(session, 40), 40);
+    }
     assert_no_eviction(&server);
 }
