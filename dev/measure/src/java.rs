@@ -11,6 +11,9 @@ use compat::Settings;
 /// Where Debian and RHEL install JDKs.
 const JDK_FOLDER: &str = "/usr/lib/jvm";
 
+/// Takes about as few snapshots of a million znodes as Rookeeper does by default.
+pub const LONG_LOG: &str = "-Dzookeeper.snapCount=1000000";
+
 /// The flags for any JDK. `docs/benchmarks/running.md` has the ones that were tried.
 const FLAGS: &[&str] = &[
     "-XX:+UseParallelGC",
@@ -18,7 +21,7 @@ const FLAGS: &[&str] = &[
     "-Dzookeeper.serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
     "-Dzookeeper.commitProcessor.numWorkerThreads=0",
     "-Dzookeeper.globalOutstandingLimit=20000",
-    "-Dzookeeper.snapCount=1000000",
+    LONG_LOG,
     "-Dio.netty.leakDetection.level=disabled",
 ];
 

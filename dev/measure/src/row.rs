@@ -28,6 +28,9 @@ pub struct Setup {
     pub lines: &'static [&'static str],
     /// The JVM's heap, in `-Xmx` syntax.
     pub heap: &'static str,
+    /// True if the JVM keeps its default `snapCount`. A long log speeds up its writes, but it reads
+    /// that log in each election.
+    pub has_short_log: bool,
     /// Delay injected into each fsync and fdatasync, in microseconds.
     pub sync_delay_us: u32,
     /// True if the load uses TLS, with a certificate on both sides. Only for a standalone server.

@@ -11,6 +11,7 @@ const EMPTY: Setup = Setup {
     tree: None,
     lines: &[],
     heap: "4g",
+    has_short_log: false,
     sync_delay_us: 0,
     uses_tls: false,
     members: 1,
@@ -146,6 +147,7 @@ pub static OLD_SLOW_DISK: Setup =
     Setup { name: "an old tree, 5 ms added to each fsync", sync_delay_us: 5000, ..OLD };
 pub static OLD_THREE: Setup = Setup {
     name: "an old tree on three members",
+    has_short_log: true,
     members: 3,
     lines: &["tickTime=2000", "initLimit=300", "syncLimit=150"],
     ..OLD
@@ -179,26 +181,36 @@ pub static THREE: Setup = Setup {
     name: "three servers, 100k znodes of 100 B",
     tree: flat(100_000, 100),
     heap: "2g",
+    has_short_log: true,
     members: 3,
     ..EMPTY
 };
 pub static DEEP: Setup = Setup {
     name: "three servers, 100k znodes of 64 B",
     tree: flat(100_000, 64),
+    has_short_log: false,
     rounds: 3,
     ..THREE
 };
 pub static CLOUD: Setup = Setup {
     name: "three servers, slow disks and long links",
     tree: None,
+    has_short_log: false,
     lines: &["rookeeper.memoryLimit=512m"],
     sync_delay_us: crate::cloud_cases::FSYNC_US,
     rounds: 3,
     section: Section::Cloud,
     ..THREE
 };
-pub static SIX: Setup =
-    Setup { name: "six servers", lines: LONG_QUEUE, heap: "2g", members: 6, rounds: 1, ..EMPTY };
+pub static SIX: Setup = Setup {
+    name: "six servers",
+    has_short_log: true,
+    lines: LONG_QUEUE,
+    heap: "2g",
+    members: 6,
+    rounds: 1,
+    ..EMPTY
+};
 pub static ISOLATION: Setup = Setup {
     name: "three servers, 1M znodes of 100 B, a light and a heavy client",
     tree: flat(1_000_000, 100),
@@ -236,6 +248,7 @@ pub static MASTERS: Setup = Setup {
 
 pub static THREE_WITH_MILLION: Setup = Setup {
     name: "three servers, 1M znodes of 100 B",
+    has_short_log: true,
     tree: flat(1_000_000, 100),
     heap: "4g",
     members: 3,
@@ -247,6 +260,7 @@ pub static THREE_SLOW_DISKS: Setup = Setup {
     name: "three servers, 2 ms added to each fsync",
     tree: flat(100_000, 100),
     heap: "2g",
+    has_short_log: true,
     members: 3,
     sync_delay_us: 2000,
     rounds: 3,
@@ -265,6 +279,7 @@ pub static SILENT_LEADER: Setup = Setup {
     members: 3,
     subjects: &[Java, Etcd, Rookeeper],
     rounds: 3,
+    has_short_log: true,
     section: Section::Failover,
     ..EMPTY
 };

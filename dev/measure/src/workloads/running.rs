@@ -22,6 +22,10 @@ use crate::subject::Subject;
 /// Returns the settings of a server for `setup` in `folder`.
 pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     let mut settings = java::settings(folder, setup.heap);
+    if setup.has_short_log {
+        settings.jvm.retain(|flag| *flag != java::LONG_LOG);
+    }
+
     settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
     if matches!(setup.section, Section::Operations | Section::History) {
         settings.lines.extend(overhead::metrics_lines());
