@@ -75,7 +75,9 @@ fn fault_34_3242_a_flood_of_connections_is_turned_away() {
 #[test]
 fn fault_34_3243_replies_to_a_slow_reader_use_bounded_memory() {
     const ANSWER: usize = 500_000;
-    let fixture = Fixture::new();
+
+    // The connection's share follows from the limit, which would otherwise be the machine's memory.
+    let fixture = Fixture::new().line("rookeeper.memoryLimit=256m");
     let server = fixture.start();
     let mut other = open(&server);
     other.create("/large", &vec![1; ANSWER], CreateMode::Persistent).unwrap();

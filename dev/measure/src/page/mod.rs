@@ -207,7 +207,7 @@ mod tests {
     fn the_published_plan_fills_the_page() {
         Docs::after(3).assert_once(&[
             "| set 32×16 | throughput | 100/s | 800/s | **8.0×** | 3 |",
-            "| expired sessions, worst round | 100 | 800 |  | 1 |",
+            "| expired sessions, worst round | 100 | 800 |  | 1 |\n| one event",
             "| zones, 1 ms | 100 sets/s at the leader, mean | 3 ms | 0.10 ms | 0.80 ms | **0.1×** | 3 |",
             "| 5 voters | 800 µs | 800 B | 800 µs | 800 B | 1 |",
             "```\n-Done\n-Dtwo\n```",
