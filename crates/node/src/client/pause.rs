@@ -2,7 +2,8 @@
 //!
 //! While the server does not read a client, it looks at that client's input at intervals. Input
 //! that it withholds renews the session, because it may contain pings. A frozen client cannot add
-//! to it, so input that stays the same does that for one session timeout only.
+//! to it, so input that stays the same does that for one session timeout only. If the client
+//! causes the pause by not reading its output, only new input counts.
 
 use alloc::boxed::Box;
 
@@ -35,14 +36,15 @@ pub enum Pause {
 }
 
 impl Pause {
-    /// True if the server causes the pause, so that the input that it withholds renews the session.
-    fn stops_session_clock(self) -> bool {
+    /// True if the input that waits during the pause can renew the session.
+    fn counts_input(self) -> bool {
         match self {
             Pause::TurnEnded
             | Pause::TooManyInFlight
             | Pause::AwaitingShare
-            | Pause::InputMemory => true,
-            Pause::NotServing | Pause::OutboxFull | Pause::ClientLimit => false,
+            | Pause::InputMemory
+            | Pause::OutboxFull => true,
+            Pause::NotServing | Pause::ClientLimit => false,
         }
     }
 }
@@ -113,10 +115,11 @@ impl ClientConnection {
     }
 
     /// Applies a pause to the session's clock, and returns when to poll again. The shell calls it
-    /// for [`Pause::InputMemory`], when it cannot follow [`Step::Read`].
+    /// for [`Pause::InputMemory`], when it cannot follow [`Step::Read`], and for
+    /// [`Pause::OutboxFull`], when it waits for the socket without asking for a step.
     pub fn wait(&mut self, pause: Pause, host: &impl ConnectionHost) -> Option<i64> {
         mutant!(UnreadSessionAges, return None);
-        if self.stage != Stage::Serving || !pause.stops_session_clock() {
+        if self.stage != Stage::Serving || !pause.counts_input() {
             return None;
         }
 
@@ -128,19 +131,33 @@ impl ClientConnection {
             return Some(due_ms);
         }
 
-        self.renew_if_withheld(now_ms, host);
+        if pause == Pause::OutboxFull {
+            self.renew_if_sending(now_ms, host);
+        } else {
+            self.renew_if_withheld(now_ms, host);
+        }
         Some(now_ms + interval_ms)
+    }
+
+    /// Renews the session if more input has arrived, as Java does when it reads a ping. The
+    /// client's reading is not evidence enough: the kernel reports room only once a third of the
+    /// send buffer is free, which can take a slow reader too long.
+    #[cold]
+    fn renew_if_sending(&mut self, now_ms: i64, host: &impl ConnectionHost) {
+        let unread_bytes = host.unread_bytes();
+        let progress = self.progress(unread_bytes);
+        let last_arrived_bytes = self.withheld.as_ref().map(|last| last.progress.arrived_bytes);
+
+        if unread_bytes > 0 && last_arrived_bytes != Some(progress.arrived_bytes) {
+            self.withheld = Some(Box::new(Withheld { progress, since_ms: now_ms }));
+            self.state.touch(now_ms);
+        }
     }
 
     #[cold]
     fn renew_if_withheld(&mut self, now_ms: i64, host: &impl ConnectionHost) {
         let unread_bytes = host.unread_bytes();
-        let progress = Progress {
-            arrived_bytes: self.state.received_bytes() + unread_bytes as u64,
-            unprocessed_bytes: self.unprocessed_bytes(),
-            // A low rate would otherwise spread the progress of a frozen client over minutes.
-            unanswered_requests: if self.is_delayed() { 0 } else { self.state.queued_requests() },
-        };
+        let progress = self.progress(unread_bytes);
 
         // The C client sends no ping while it awaits replies, so requests count until they start.
         // Those that a limit delays do not: that wait is the client's own doing.
@@ -156,6 +173,15 @@ impl ClientConnection {
             self.withheld.get_or_insert_with(|| Box::new(Withheld { progress, since_ms: now_ms }));
         if now_ms - withheld.since_ms <= self.state.timeout_ms().into() {
             self.state.touch(now_ms);
+        }
+    }
+
+    fn progress(&self, unread_bytes: usize) -> Progress {
+        Progress {
+            arrived_bytes: self.state.received_bytes() + unread_bytes as u64,
+            unprocessed_bytes: self.unprocessed_bytes(),
+            // A low rate would otherwise spread the progress of a frozen client over minutes.
+            unanswered_requests: if self.is_delayed() { 0 } else { self.state.queued_requests() },
         }
     }
 

@@ -127,9 +127,6 @@ impl WorkerContext {
 /// How long a closing connection waits for a client that reads none of its last replies.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often a connection at its share looks for new input, per session timeout.
-const LOOKS_PER_TIMEOUT: i64 = 8;
-
 /// The state of a connection's task.
 pub(crate) struct Connection {
     pub(crate) context: Arc<ConnectionContext>,
@@ -142,8 +139,6 @@ pub(crate) struct Connection {
     ticket: Option<Ticket>,
     /// True while the task waits for the socket to accept more.
     is_blocked: bool,
-    /// The input that was waiting in the socket when the output last filled the share.
-    unread_bytes: u64,
     /// Set once the connection is closing and its socket is full.
     linger: Option<Pin<Box<Sleep>>>,
     timer: WakeTimer,
@@ -168,7 +163,6 @@ impl Connection {
             permit: None,
             ticket: None,
             is_blocked: false,
-            unread_bytes: 0,
             linger: None,
             timer: WakeTimer::default(),
         }
@@ -197,7 +191,7 @@ impl Connection {
     }
 
     fn poll_turn(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<()> {
-        while ready!(self.poll_flush(cx)) != Flushed::Ended {
+        while ready!(self.poll_flush(cx, worker)) != Flushed::Ended {
             let has_progress = match self.poll_step(cx, worker) {
                 Step::Wait(_) => return Poll::Pending,
                 Step::Resume => {
@@ -240,7 +234,7 @@ impl Connection {
     }
 
     /// Flushes the outbox. Pending while the socket is full and the connection can do nothing else.
-    fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<Flushed> {
+    fn poll_flush(&mut self, cx: &mut Context<'_>, worker: &mut WorkerContext) -> Poll<Flushed> {
         let mut outbox = self.client.outbox.lock();
         let clock = self.context.driver.clock;
         if self.is_blocked && self.transport.poll_write_ready(cx).is_ready() {
@@ -271,7 +265,7 @@ impl Connection {
         if outbox.is_open() {
             if outbox.is_at_share(0) {
                 drop(outbox);
-                self.renew_on_new_input(cx);
+                self.wait(Pause::OutboxFull, cx, worker);
                 return self.poll_stalled(cx).map(|()| Flushed::Ended);
             }
             return Poll::Ready(Flushed::Blocked);
@@ -287,25 +281,13 @@ impl Connection {
         Poll::Ready(Flushed::Ended)
     }
 
-    /// Renews the session of a connection that is not read if more input has arrived, as Java does
-    /// when it reads a ping. The client's reading is not evidence enough: the kernel reports room
-    /// only once a third of the send buffer is free, which can take a slow reader too long.
+    /// Begins or continues a pause that the shell has found by itself. The socket stays readable,
+    /// so only the timer wakes the task to look for new input.
     #[cold]
-    fn renew_on_new_input(&mut self, cx: &mut Context<'_>) {
-        let timeout_ms = i64::from(self.client.state.timeout_ms());
-        if timeout_ms == 0 {
-            return;
-        }
-
-        let clock = self.context.driver.clock;
-        let unread_bytes = self.transport.unread_bytes();
-        if unread_bytes > self.unread_bytes {
-            self.client.state.touch(clock.mono_ms());
-        }
-        self.unread_bytes = unread_bytes;
-
-        // The socket stays readable, so new input does not wake the task.
-        self.timer.set(cx, Some(clock.mono_ms() + timeout_ms / LOOKS_PER_TIMEOUT + 1), clock);
+    fn wait(&mut self, pause: Pause, cx: &mut Context<'_>, worker: &mut WorkerContext) {
+        let host = &Host { context: &self.context, client: &self.client, worker };
+        let wake_ms = self.protocol.wait(pause, host);
+        self.timer.set(cx, wake_ms, self.context.driver.clock);
     }
 
     /// Reads from the socket and passes the bytes to [`ClientConnection::receive`]. Ready with its
@@ -316,9 +298,7 @@ impl Connection {
         worker: &mut WorkerContext,
     ) -> Poll<Option<bool>> {
         let Poll::Ready(read_limit) = self.poll_input_budget(cx) else {
-            let host = &Host { context: &self.context, client: &self.client, worker };
-            let wake_ms = self.protocol.wait(Pause::InputMemory, host);
-            self.timer.set(cx, wake_ms, self.context.driver.clock);
+            self.wait(Pause::InputMemory, cx, worker);
             return Poll::Pending;
         };
 

@@ -33,6 +33,8 @@ struct Host {
     replica: Replica,
     /// The size that every read's reply is said to have.
     reply_bytes: usize,
+    is_at_share: bool,
+    unread_bytes: usize,
     started: usize,
     /// The limiter's own replies, with their times.
     replies: Vec<(i64, ReplyHeader)>,
@@ -68,7 +70,11 @@ impl ConnectionHost for Host {
     }
 
     fn is_at_share(&self, _: usize) -> bool {
-        false
+        self.is_at_share
+    }
+
+    fn unread_bytes(&self) -> usize {
+        self.unread_bytes
     }
 }
 
@@ -104,6 +110,8 @@ impl Peer {
             table: table.clone(),
             replica,
             reply_bytes: 0,
+            is_at_share: false,
+            unread_bytes: 0,
             started: 0,
             replies: Vec::new(),
         };
@@ -199,6 +207,27 @@ fn a_delayed_client_is_probed_although_half_a_frame_waits() {
         peer.status.has_probed
     });
     assert!(is_probed);
+}
+
+#[test]
+fn a_client_that_does_not_read_is_renewed_only_by_new_input() {
+    let mut peer = Peer::connect(&table(requests(1000)));
+    peer.host.is_at_share = true;
+
+    let mut last_seen_after = |sent_bytes, until_ms| {
+        peer.host.unread_bytes += sent_bytes;
+        while peer.host.now_ms < until_ms {
+            let polled = peer.connection.poll_step(&mut peer.host);
+            assert_eq!(polled.step, Step::Wait(Pause::OutboxFull));
+            peer.host.now_ms = polled.wake_ms.unwrap();
+        }
+        peer.connection.state.last_seen_ms()
+    };
+
+    // The looks are 251 ms apart.
+    assert_eq!(last_seen_after(0, 1000), 0);
+    assert_eq!(last_seen_after(12, 2000), 1004);
+    assert_eq!(last_seen_after(12, 9000), 2008);
 }
 
 #[test]
