@@ -180,8 +180,8 @@ jobs:
         run: |
           apt-get update --quiet
           apt-get install --yes --no-install-recommends \
-            default-jdk-headless iproute2 lintian maven mmdebstrap python3-dev python3-pip python3-venv rpmlint \
-            samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
+            default-jdk-headless iproute2 lintian maven mmdebstrap python3-dev python3-pip python3-venv \
+            rpm rpmlint samba samba-ad-provision samba-dsdb-modules samba-vfs-modules winbind
           curl --proto =https --fail --silent --show-error --output /tmp/rustup.sh https://sh.rustup.rs
           sh /tmp/rustup.sh -y --default-toolchain none --profile minimal
           echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
@@ -196,6 +196,8 @@ jobs:
         with:
           name: dist
           path: target/dist
+      - name: Install the tool that builds the Debian package of the earlier release
+        run: cargo install --locked cargo-deb --version '~3.8'
       - run: cargo xtask release-check deploy
 
   publish:

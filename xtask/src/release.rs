@@ -13,6 +13,9 @@ use crate::{cargo, workspace};
 /// The commit of each release, oldest first.
 pub const RELEASES: [&str; 5] = ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3"];
 
+/// The release from which the Debian package and the RPM are upgraded: 0.2.0.
+const PACKAGED_RELEASE: &str = "d6ddecb3";
+
 /// The crates whose API is stable.
 const PUBLIC_CRATES: [&str; 2] = ["rookeeper-client", "rookeeper-recipes"];
 
@@ -91,6 +94,7 @@ pub fn check_deployments() -> Result<()> {
     crate::fetch::run()?;
     let binary = unpacked.join("bin/rookeeper");
     upgrade_to(&binary, None, None)?;
+    let old_packages = build_old_packages(PACKAGED_RELEASE)?;
     for (name, mut suite) in [
         ("image", cargo::command("run --package compat --example image")),
         ("chart", cargo::command("run --package compat --example helm")),
@@ -98,6 +102,7 @@ pub fn check_deployments() -> Result<()> {
         ("packages", Command::new(workspace::root().join("dev/compat/packages/run.sh"))),
     ] {
         suite.env("ROOKEEPER_ARCHIVE", &archive).env(workspace::BIN, &binary);
+        suite.env("ROOKEEPER_OLD_PACKAGES", &old_packages);
         ensure!(run(&mut suite, DEADLINE)?.success(), "the tests of the {name} failed");
     }
     Ok(())
@@ -111,19 +116,12 @@ fn ensure_in_history(commit: &str) -> Result<()> {
 
 /// Builds a release's binary into the cache, unless it is already there.
 fn build_old_binary(commit: &str) -> Result<PathBuf> {
-    let folder = workspace::cache().join("releases").join(commit);
-    let (source, binary) = (folder.join("source"), folder.join("rookeeper"));
+    let binary = cache_folder(commit).join("rookeeper");
     if binary.exists() {
         return Ok(binary);
     }
-    ensure_in_history(commit)?;
-    if source.exists() {
-        fs::remove_dir_all(&source)?;
-    }
-    // A clone rather than an archive, because the build reads its version string from git.
-    let path = source.to_str().context("the cache path is not UTF-8")?;
-    workspace::git(&["clone", "--quiet", "--shared", "--no-checkout", ".", path])?;
-    workspace::git(&["-C", path, "checkout", "--quiet", "--detach", commit])?;
+
+    let source = check_out(commit)?;
     println!("building {commit}; this takes several minutes, once");
     let mut build = Command::new("cargo");
     build.current_dir(&source).args(["build", "--release", "--locked", "--package", "rookeeper"]);
@@ -132,6 +130,47 @@ fn build_old_binary(commit: &str) -> Result<PathBuf> {
     fs::rename(source.join("target/release/rookeeper"), &binary)?;
     fs::remove_dir_all(&source)?;
     Ok(binary)
+}
+
+/// Packs a release's binary with that release's own `dist`, unless the cache has the result.
+/// Returns the folder of the Debian package and the RPM.
+fn build_old_packages(commit: &str) -> Result<PathBuf> {
+    let packages = cache_folder(commit).join("packages");
+    if packages.exists() {
+        return Ok(packages);
+    }
+
+    let binary = build_old_binary(commit)?;
+    let source = check_out(commit)?;
+
+    // The binary is a plain build, so it needs this machine's glibc.
+    let mut dist = Command::new("cargo");
+    dist.current_dir(&source).env_remove("CARGO_TARGET_DIR");
+    dist.args(["xtask", "dist", "--format=deb,rpm", "--no-limits", "--binary"]).arg(binary);
+    ensure!(run(&mut dist, DEADLINE)?.success(), "failed to build the packages of {commit}");
+
+    fs::rename(source.join("target/dist"), &packages)?;
+    fs::remove_dir_all(&source)?;
+    Ok(packages)
+}
+
+fn cache_folder(commit: &str) -> PathBuf {
+    workspace::cache().join("releases").join(commit)
+}
+
+/// Puts a fresh copy of a release's sources into the cache, and returns its folder.
+fn check_out(commit: &str) -> Result<PathBuf> {
+    ensure_in_history(commit)?;
+    let source = cache_folder(commit).join("source");
+    if source.exists() {
+        fs::remove_dir_all(&source)?;
+    }
+
+    // A clone rather than an archive, because the build reads its version string from git.
+    let path = source.to_str().context("the cache path is not UTF-8")?;
+    workspace::git(&["clone", "--quiet", "--shared", "--no-checkout", ".", path])?;
+    workspace::git(&["-C", path, "checkout", "--quiet", "--detach", commit])?;
+    Ok(source)
 }
 
 /// Builds `dev/compat/examples/upgrade` and returns the path of the program.

@@ -7,6 +7,7 @@ if [ "$0" != "/test/${0##*/}" ] || [ $$ != 1 ]; then
 fi
 trap 'echo "failed at ${BASH_SOURCE[0]}:$LINENO: $BASH_COMMAND"; tail -n 20 /tmp/service.log' ERR
 touch /tmp/service.log
+replacements=0
 
 # shellcheck source=service.sh
 . /test/service.sh
@@ -101,6 +102,32 @@ check_state() {
     wait_until grep -x STATUS=leader /tmp/notifications
     expect_equal "$(rookeeper get /standalone) $(rookeeper get /member)" "data data"
     rookeeper get /zookeeper/config | grep -c '^server.2=' > /dev/null
+    stop_service
+    sha256sum /etc/rookeeper/* > /tmp/configuration.sums
+}
+
+# Runs a command that installs another release while the service runs. The old process must serve
+# on, and the next start must have the settings and the data of both.
+replace_release() {
+    local before znode="/release-$((++replacements))"
+    before="$(rookeeper --version)"
+    start_service
+    wait_until grep -x STATUS=leader /tmp/notifications
+
+    "$@"
+    [ "$(rookeeper --version)" != "$before" ]
+    kill -0 "$service_pid"
+    rookeeper create "$znode" data > /dev/null
+    stop_service
+
+    grep -q skipACL /etc/default/rookeeper
+    expect_equal "$(systemctl is-enabled rookeeper)" enabled
+    expect_equal "$(dead_links)" ""
+    check_state
+
+    start_service
+    wait_until grep -x STATUS=leader /tmp/notifications
+    expect_equal "$(rookeeper get "$znode")" data
     stop_service
     sha256sum /etc/rookeeper/* > /tmp/configuration.sums
 }

@@ -1,11 +1,14 @@
 #!/usr/bin/env bash
 # Tests the Debian package and the RPM that `cargo xtask dist` has built for this machine.
 #
-#     dev/compat/packages/run.sh [lint | deb | unit | takeover | rpm]...
+#     dev/compat/packages/run.sh [lint | deb | unit | takeover | rpm | upgrade-deb | upgrade-rpm]...
 #
 # Needs root, and Debian's lintian, mmdebstrap and rpmlint. Nothing is installed on this machine:
 # each scenario runs in a temporary copy of a Debian 12 root, in its own mount, network and process
 # namespaces. The root is built once, in target/package-root.
+#
+# The upgrades start from the packages in the folder ROOKEEPER_OLD_PACKAGES.
+# `cargo xtask release-check deploy` builds them in .cache/releases/COMMIT/packages.
 set -euo pipefail
 
 here="$(dirname "$(readlink -f "$0")")"
@@ -18,12 +21,12 @@ fail() {
     exit 2
 }
 
-# Prints the only file of target/dist that matches a pattern.
+# Prints the only file of a folder that matches a pattern.
 find_package() {
-    local found
-    found="$(compgen -G "$target/dist/$1")" || fail "no $1 in $target/dist; run cargo xtask dist"
-    [ "$(wc -l <<< "$found")" = 1 ] || fail "more than one $1 in $target/dist"
-    echo "$found"
+    local folder="$1" pattern="$2" found
+    found="$(compgen -G "$folder/$pattern")" || fail "no $pattern in $folder; run cargo xtask dist"
+    [ "$(wc -l <<< "$found")" = 1 ] || fail "more than one $pattern in $folder"
+    readlink -f "$found"
 }
 
 build_root() {
@@ -51,6 +54,8 @@ enter() {
     cp -r "$here" test
     cp "$deb" test/rookeeper.deb
     cp "$rpm" test/rookeeper.rpm
+    [ -z "$old_deb" ] || cp "$old_deb" test/old.deb
+    [ -z "$old_rpm" ] || cp "$old_rpm" test/old.rpm
     cp "$here/../../../deploy/rpm/rookeeper.spec" test/
     echo "127.0.0.1 localhost $HOSTNAME" > etc/hosts
     : > etc/resolv.conf
@@ -63,11 +68,11 @@ run() {
     else
         timeout --foreground --signal=KILL "$deadline_s" \
             unshare --mount --net --pid --ipc --fork --kill-child \
-            bash -euc "$(declare -p here root deb rpm; declare -f enter); enter \"\$@\"" enter "$1" "$scratch"
+            bash -euc "$(declare -p here root deb rpm old_deb old_rpm; declare -f enter); enter \"\$@\"" enter "$1" "$scratch"
     fi
 }
 
-scenarios=(lint deb unit takeover rpm)
+scenarios=(lint deb unit takeover rpm upgrade-deb upgrade-rpm)
 for name in "$@"; do
     [[ " ${scenarios[*]} " = *" $name "* ]] || fail "unknown scenario $name; expected: ${scenarios[*]}"
 done
@@ -76,8 +81,16 @@ done
 for tool in ip lintian mmdebstrap rpmlint; do
     command -v "$tool" > /dev/null || fail "$tool is needed"
 done
-deb="$(find_package "rookeeper_*_$(dpkg --print-architecture).deb")"
-rpm="$(find_package "rookeeper-*.$(uname -m).rpm")"
+deb_pattern="rookeeper_*_$(dpkg --print-architecture).deb"
+rpm_pattern="rookeeper-*.$(uname -m).rpm"
+deb="$(find_package "$target/dist" "$deb_pattern")"
+rpm="$(find_package "$target/dist" "$rpm_pattern")"
+old_deb="" old_rpm=""
+if [[ "${scenarios[*]}" = *upgrade-* ]]; then
+    [ -n "${ROOKEEPER_OLD_PACKAGES:-}" ] || fail "set ROOKEEPER_OLD_PACKAGES, or name scenarios other than the upgrades"
+    old_deb="$(find_package "$ROOKEEPER_OLD_PACKAGES" "$deb_pattern")"
+    old_rpm="$(find_package "$ROOKEEPER_OLD_PACKAGES" "$rpm_pattern")"
+fi
 build_root
 scratch="$(mktemp -d)"
 trap 'rmdir "$scratch"' EXIT
