@@ -10,18 +10,23 @@ use crate::release::WAIT;
 use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
-    the_previous_chart_is_upgraded_and_rolled_back,
-    an_older_chart_is_upgraded_and_rolled_back,
+    the_chart_of_0_2_0_is_upgraded_and_rolled_back,
+    the_chart_of_0_1_2_is_upgraded_and_rolled_back,
+    the_chart_of_0_1_1_is_upgraded_and_rolled_back,
     a_degraded_ensemble_is_upgraded_only_on_request,
     the_oldest_image_scales_and_backs_up,
 ];
 
-fn the_previous_chart_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
-    upgrade_and_roll_back(namespace, Image::Previous)
+fn the_chart_of_0_2_0_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
+    upgrade_and_roll_back(namespace, Image::V0_2_0)
 }
 
-fn an_older_chart_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
-    upgrade_and_roll_back(namespace, Image::Older)
+fn the_chart_of_0_1_2_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
+    upgrade_and_roll_back(namespace, Image::V0_1_2)
+}
+
+fn the_chart_of_0_1_1_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
+    upgrade_and_roll_back(namespace, Image::V0_1_1)
 }
 
 fn upgrade_and_roll_back(namespace: &Namespace, release: Image) -> Result<()> {
@@ -63,7 +68,7 @@ fn a_degraded_ensemble_is_upgraded_only_on_request(namespace: &Namespace) -> Res
 }
 
 fn the_oldest_image_scales_and_backs_up(namespace: &Namespace) -> Result<()> {
-    let image = format!("image.tag={}", Image::Released.tag());
+    let image = format!("image.tag={}", Image::V0_1_0.tag());
     namespace.create_claim(backup::CLAIM)?;
     namespace.install(&[&image, backup::VALUES, "replicaCount=1"])?;
     let mut writer = Writer::start(&namespace.service())?;

@@ -19,8 +19,8 @@ pub const CHECKS: &[Check] = &[
     ("compose::an_upgrade_merges_no_standalone_servers", an_upgrade_merges_no_standalone_servers),
     ("compose::testcontainers_waits_for_the_line_of_java", testcontainers),
     ("compose::an_upgrade_after_a_rollback_merges_none", an_upgrade_after_a_rollback_merges_none),
-    ("compose::the_previous_image_is_upgraded_and_rolled_back", upgrade_and_roll_back),
-    ("compose::two_upgrades_merge_no_standalone_servers", two_upgrades_merge_no_standalone_servers),
+    ("compose::earlier_images_are_upgraded_and_rolled_back", upgrade_and_roll_back),
+    ("compose::successive_upgrades_merge_none", successive_upgrades_merge_none),
 ];
 
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -125,7 +125,9 @@ fn upgrade_and_roll_back() -> Result<()> {
     let project = Project { name: "previous", file: CONFLUENT };
     let mut path = String::new();
 
-    for image in [Image::Previous, Image::Current, Image::Previous] {
+    for image in
+        [Image::V0_1_2, Image::Current, Image::V0_1_2, Image::V0_2_0, Image::Current, Image::V0_2_0]
+    {
         project.up(image)?;
 
         // The parent is the znode of the step before.
@@ -147,9 +149,9 @@ fn an_upgrade_merges_no_standalone_servers() -> Result<()> {
     expect_no_merge(&Project { name: "upgrade", file: CONFLUENT }, &[Image::Current])
 }
 
-fn two_upgrades_merge_no_standalone_servers() -> Result<()> {
+fn successive_upgrades_merge_none() -> Result<()> {
     let project = Project { name: "twice", file: CONFLUENT };
-    expect_no_merge(&project, &[Image::Previous, Image::Current])
+    expect_no_merge(&project, &[Image::V0_1_2, Image::V0_2_0, Image::Current])
 }
 
 fn an_upgrade_after_a_rollback_merges_none() -> Result<()> {
@@ -166,7 +168,7 @@ fn an_upgrade_after_a_rollback_merges_none() -> Result<()> {
 
 /// Starts with 0.1.0, which ignores Confluent's variables and so runs three standalone servers.
 fn expect_no_merge(project: &Project<'_>, upgrades: &[Image]) -> Result<()> {
-    ensure!(project.up(Image::Released)? == ["standalone"; 3]);
+    ensure!(project.up(Image::V0_1_0)? == ["standalone"; 3]);
     for id in 1..=3 {
         project.exec(id, &format!("rookeeper create /own {id}"))?;
     }

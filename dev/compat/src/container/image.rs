@@ -16,23 +16,31 @@ const ARCHIVE: &str = "ROOKEEPER_ARCHIVE";
 const IN_ENGINE: &str = "ROOKEEPER_IN_ENGINE";
 
 /// The images of earlier releases, with their commits.
-const RELEASES: [(Image, &str); 3] =
-    [(Image::Released, "3c3acd05"), (Image::Older, "b3b9f331"), (Image::Previous, "a1484c5b")];
+pub(super) const RELEASES: [(Image, &str); 4] = [
+    (Image::V0_1_0, "3c3acd05"),
+    (Image::V0_1_1, "b3b9f331"),
+    (Image::V0_1_2, "a1484c5b"),
+    (Image::V0_2_0, "d6ddecb3"),
+];
 
 const DEADLINE: Duration = Duration::from_secs(300);
 
 /// An image in the engine.
+///
+/// That of a release has the release's Dockerfile and scripts. It has the release's binary once
+/// `cargo xtask release-check upgrade` has built it, and until then the one under test.
 #[derive(Clone, Copy, Debug)]
 pub enum Image {
     /// The checkout's, with the binary under test or the archive in `ROOKEEPER_ARCHIVE`.
     Current,
-    /// The Dockerfile and the scripts of 0.1.0. It has that release's binary once
-    /// `cargo xtask release-check upgrade` has built it, and until then the one under test.
-    Released,
-    /// The Dockerfile and the scripts of 0.1.1. Its binary is chosen as for [`Image::Released`].
-    Older,
-    /// The Dockerfile and the scripts of 0.1.2. Its binary is chosen as for [`Image::Released`].
-    Previous,
+    /// Release 0.1.0.
+    V0_1_0,
+    /// Release 0.1.1.
+    V0_1_1,
+    /// Release 0.1.2.
+    V0_1_2,
+    /// Release 0.2.0.
+    V0_2_0,
 }
 
 impl Image {
@@ -41,9 +49,10 @@ impl Image {
     pub fn name(self) -> &'static str {
         match self {
             Image::Current => "rookeeper:local",
-            Image::Released => "rookeeper:released",
-            Image::Older => "rookeeper:older",
-            Image::Previous => "rookeeper:previous",
+            Image::V0_1_0 => "rookeeper:0.1.0",
+            Image::V0_1_1 => "rookeeper:0.1.1",
+            Image::V0_1_2 => "rookeeper:0.1.2",
+            Image::V0_2_0 => "rookeeper:0.2.0",
         }
     }
 

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::image::{Image, prepare_engine};
+use super::image::{Image, RELEASES, prepare_engine};
 use super::run::Exit;
 use crate::harness::workspace;
 
@@ -34,7 +34,7 @@ pub fn enter(conda: &Path, debian: &Path) -> Result<()> {
     let archive = workspace::target().join("podman/images.tar");
     let (mut engine, _lock) = prepare_engine()?;
     engine.arg(scripts.join("save-images.sh")).arg(&archive);
-    engine.args([Image::Current, Image::Released, Image::Older, Image::Previous].map(Image::name));
+    engine.arg(Image::Current.name()).args(RELEASES.map(|(image, _)| image.name()));
     ensure!(engine.status()?.success(), "failed to build the images");
     let mut node = Command::new(scripts.join("enter.sh"));
     node.args([&state(), &archive, conda, debian, &env::current_exe()?]);
