@@ -95,11 +95,13 @@ impl<P: Clone> Peer<P> {
     }
 
     /// False if a server may have got the id, or znodes, since its last notification. It sends none
-    /// while it has a leader, and evidence shows that it has sent one in this election.
+    /// while it has a leader, and evidence shows that it has sent one in this election. Only voters
+    /// are asked again, so any other server's report can be of any age.
     fn has_current_report(&self, server: ServerId) -> bool {
+        let is_asked = self.config.is_voter(server) && self.role.epoch().is_none();
         self.last_report(server).flatten().is_none_or(|report| {
             report.identity.is_some_and(|identity| identity.is_committed)
-                || report.evidence.is_some() && self.role.epoch().is_none()
+                || report.evidence.is_some() && is_asked
         })
     }
 
