@@ -18,7 +18,7 @@ use compat::{Kind, Server, Settings, ours, workspace};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode};
 
-use self::volume::{Volume, run};
+use self::volume::{Volume, isolate_mounts, run};
 
 const WORKERS: u64 = 8;
 
@@ -34,6 +34,8 @@ const SCENARIOS: [(&str, Scenario); 6] = [
 ];
 
 fn main() -> Result<()> {
+    isolate_mounts()?;
+
     let cuts = workspace::size("ROOKEEPER_KILLS", 5, 50)?;
     let seed = workspace::seed()?;
     let mut prng = Prng::new(seed);

@@ -1,7 +1,9 @@
 //! A file system on a loop device of its own, which can lose its power.
 
+use std::env;
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -18,6 +20,9 @@ const NO_FLUSH: u32 = 2;
 /// The image is sparse.
 const IMAGE_BYTES: u64 = 2 << 30;
 
+/// Set once this program runs in a mount namespace of its own.
+const ISOLATED: &str = "ROOKEEPER_OWN_MOUNTS";
+
 pub struct Volume {
     folder: TempDir,
     device: PathBuf,
@@ -28,6 +33,20 @@ pub fn run(command: &mut Command) -> Result<String> {
     let output = command.output().with_context(|| format!("cannot run {command:?}"))?;
     ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?)
+}
+
+/// Restarts this program in a mount namespace of its own, unless it already has one.
+///
+/// A namespace that another program creates would copy a volume's mount. That copy would keep the
+/// stopped file system alive, and the next `mount` would reuse it instead of replaying its journal.
+pub fn isolate_mounts() -> Result<()> {
+    if env::var_os(ISOLATED).is_some() {
+        return Ok(());
+    }
+
+    let mut again = Command::new("unshare");
+    again.arg("--mount").arg(env::current_exe()?).env(ISOLATED, "1");
+    Err(again.exec()).context("cannot run unshare")
 }
 
 impl Volume {
