@@ -137,8 +137,16 @@ fn cut_during_snap(volume: &Volume, prng: &mut Prng) -> Result<()> {
     ensemble.kill(&[ids[1]])?;
     load.burst(ensemble.addr(ids[0]), 2000, BurstEnd::Drained, || Ok(()))?;
 
+    let count_received = |it: &Server| it.log().matches("received snapshot from leader").count();
+    let received_before = count_received(&ensemble[ids[1]]);
     ensemble.respawn(&[ids[1]])?;
-    cut_when(volume, prng, || has_file(&ensemble[ids[1]].files(), "taken."))?;
+
+    // `taken.*` lasts for milliseconds, which a busy machine can miss. The cut then comes just
+    // after the SNAP.
+    let member = &ensemble[ids[1]];
+    cut_when(volume, prng, || {
+        has_file(&member.files(), "taken.") || count_received(member) > received_before
+    })?;
     check_after_cut(volume, ensemble, load)
 }
 
