@@ -77,7 +77,7 @@ impl Simulation {
     /// Checks that no member with an intact disk makes `rookeeper status` report lost writes. That
     /// alarm outlasts restarts, so one look at the end finds it.
     pub(super) fn check_no_alarm(&self) -> Result<(), Violation> {
-        if self.loses_data || self.checker.is_restored {
+        if self.loses_data || self.checker.is_restored || self.has_interrupted_restore() {
             return Ok(());
         }
 

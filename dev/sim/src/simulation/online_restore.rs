@@ -37,6 +37,13 @@ impl Simulation {
         self.online_restores.iter_mut().find(|it| it.process == process && it.outcome.is_none())
     }
 
+    /// True if a restore may have reached a disk without a quorum. After a restart, that member
+    /// cannot tell it from an acknowledged one.
+    pub(super) fn has_interrupted_restore(&self) -> bool {
+        let mut outcomes = self.online_restores.iter().map(|it| it.outcome);
+        outcomes.any(|it| matches!(it, None | Some(RestoreOutcome::Unknown)))
+    }
+
     /// Requests a restore, unless the admin server would refuse it.
     pub(super) fn restore_online(&mut self, server: usize) {
         use ServerMode::{Following, Leading, Standalone};
