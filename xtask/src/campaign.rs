@@ -108,8 +108,8 @@ const CAMPAIGNS: &[Campaign] = &[
         name: "older-releases",
         suite: &[REAL, "--test", "migration", "from_older_releases"],
         variable: "ROOKEEPER_RELEASES",
-        slice: 4,
-        total: 4,
+        slice: 6,
+        total: 6,
         unit: "migrations from older Apache ZooKeeper releases and back",
     },
     Campaign {
