@@ -154,6 +154,10 @@ impl Process {
         self.engine.core.obstacle()
     }
 
+    pub(crate) fn may_lack_writes(&self) -> bool {
+        self.engine.core.may_lack_writes()
+    }
+
     pub(crate) fn serves_beyond_lease(&self) -> bool {
         self.engine.core.serves_beyond_lease()
     }

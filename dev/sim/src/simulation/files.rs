@@ -3,7 +3,8 @@
 //! - The newest three logs and snapshots always hold everything (rule `cleanup`).
 //! - After a start, the newest snapshot holds all that was written before it. A clean stop waits
 //!   for that snapshot (rule `backup`).
-//! - No member reports lost writes, unless a disk was wiped, damaged or restored (rule `alarm`).
+//! - No member reports lost writes, unless a disk was wiped, damaged or restored, or an empty
+//!   voter has decided an election (rule `alarm`).
 
 use base::Zxid;
 use storage::{FakeDisk, FileName};
@@ -11,6 +12,7 @@ use storage::{FakeDisk, FileName};
 use super::{Event, Simulation};
 use crate::checkers::Violation;
 use crate::plan::fault::Fault;
+use crate::process::Process;
 use crate::process::volume::{self, name_of};
 
 /// The time within which a serving server writes the snapshot of its start, in microseconds.
@@ -74,10 +76,17 @@ impl Simulation {
         }
     }
 
+    /// Notes whether a server that begins to serve was elected by members without data.
+    pub(super) fn record_empty_voters(&mut self, server: usize) {
+        let process = self.hosts[server].process.as_ref();
+        self.has_needed_empty_voter |= process.is_some_and(Process::may_lack_writes);
+    }
+
     /// Checks that no member with an intact disk makes `rookeeper status` report lost writes. That
     /// alarm outlasts restarts, so one look at the end finds it.
     pub(super) fn check_no_alarm(&self) -> Result<(), Violation> {
-        if self.loses_data || self.checker.is_restored || self.has_interrupted_restore() {
+        let has_restore = self.checker.is_restored || self.has_interrupted_restore();
+        if self.loses_data || has_restore || self.has_needed_empty_voter {
             return Ok(());
         }
 

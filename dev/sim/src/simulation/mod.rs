@@ -191,6 +191,9 @@ struct Simulation {
     initial_members: MemberList,
     /// True if a disk may lose durable data in this run.
     loses_data: bool,
+    /// True if a leader has needed the vote of an empty member, which may have been wiped for all
+    /// that the others know.
+    has_needed_empty_voter: bool,
     separate_restores: Option<identity::SeparateRestores>,
     online_restores: Vec<online_restore::OnlineRestore>,
     /// The host of a running clone, and when it was started.
@@ -342,6 +345,7 @@ impl Simulation {
             mode,
             initial_members,
             loses_data: false,
+            has_needed_empty_voter: false,
             clone: None,
             online_restores: Vec::new(),
             separate_restores: None,

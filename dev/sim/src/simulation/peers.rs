@@ -379,6 +379,7 @@ impl Simulation {
         // The leader may have truncated what the server had recovered.
         files.recovered = files.recovered.min(last);
         (files.serving_since_us, files.is_short) = (Some(self.now_us), false);
+        self.record_empty_voters(server);
         self.check_restored_tree(server);
         self.check_served_tree(server, epoch);
         self.hosts[server].is_excluded = false;
