@@ -190,6 +190,23 @@ fn a_failed_multi_changes_nothing() {
     assert_eq!(server.run(1, &parts), Outcome::Multi(expected));
 }
 
+/// In Java, the create that follows gets the number 1 (C-233).
+#[test]
+fn a_multi_with_a_null_acl_id_uses_no_sequence_number() {
+    let mut server = Server::new();
+    server.run(1, &create("/q", 0));
+    let WriteRequest::Create(mut invalid) = create("/b", 0) else { panic!("a create") };
+    invalid.acl.as_mut().unwrap()[0].id.id = None;
+    let multi = WriteRequest::Multi(vec![create("/q/a", 0), WriteRequest::Create(invalid)]);
+
+    server.prepare(1, &multi);
+    server.prepare(1, &create("/q/n-", 2));
+
+    assert_eq!(server.apply_oldest(1), failed(ErrorCode::MarshallingError));
+    let Outcome::Created { path, .. } = server.apply() else { panic!("created") };
+    assert_eq!(path, "/q/n-0000000000");
+}
+
 /// After a fuzzy snapshot, digests are meaningless until the replay has caught up.
 #[test]
 fn mismatched_digest_is_not_logged() {

@@ -243,6 +243,7 @@ impl Overlay {
                 preparer.single(self, part)
             };
 
+            // The caller rolls back the earlier operations, which Java leaves pending (C-233).
             if matches!(prepared, Err(ErrorCode::MarshallingError)) {
                 return Err(ErrorCode::MarshallingError);
             }

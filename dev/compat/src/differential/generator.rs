@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use base::Zxid;
-use wire::{AuthPacket, OpCode, ReplyHeader, SetDataRequest};
+use wire::{AuthPacket, Limits, OpCode, ReplyHeader, SetDataRequest, WriteRequest};
 
 use super::model::Model;
 use super::sampler::Sampler;
@@ -384,9 +384,50 @@ fn must_send_alone(request: &Request) -> bool {
     // With a small `jute.maxbuffer`, a long request closes the connection and drops the requests in
     // flight.
     let is_long = request.body.len() > LONG_BYTES;
+    // Requests pipelined after such a multi see its first operations, although it failed (C-233).
+    let leaks = op == OpCode::Multi && has_null_acl_id(&request.body);
     odd_container
+        || leaks
         || under_quota
         || lags
         || is_long
         || matches!(op, OpCode::Auth | OpCode::Sasl | OpCode::CloseSession)
+}
+
+fn has_null_acl_id(multi: &[u8]) -> bool {
+    let request = WriteRequest::decode(OpCode::Multi, multi, Limits::default());
+    let Ok(WriteRequest::Multi(parts)) = request else { return false };
+
+    parts.iter().any(|part| match part {
+        WriteRequest::Create(create) => {
+            create.acl.iter().flatten().any(|entry| entry.id.id.is_none())
+        }
+        _ => false,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::{Acl, CreateRequest, MultiHeader, Perms};
+
+    use super::*;
+
+    fn multi_with_acl_id(id: Option<&'static str>) -> Request {
+        let mut entry = Acl::world(Perms::ALL);
+        entry.id.id = id.map(Into::into);
+        let op = OpCode::Create;
+        let acl = Some(vec![entry]);
+        let create = CreateRequest { op, path: "/a".into(), data: None, acl, flags: 0, ttl_ms: 0 };
+
+        let mut body = encoded(&MultiHeader { op: op.code(), done: false, err: -1 });
+        create.write(&mut body);
+        body.extend(encoded(&MultiHeader { op: -1, done: true, err: -1 }));
+        Request { xid: 1, op: OpCode::Multi.code(), body }
+    }
+
+    #[test]
+    fn only_a_multi_with_a_null_acl_id_is_sent_alone() {
+        assert!(must_send_alone(&multi_with_acl_id(None)));
+        assert!(!must_send_alone(&multi_with_acl_id(Some("anyone"))));
+    }
 }
