@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Change, Ensemble, Id};
-use compat::release::{self, Expected, FOLDER, ROOTS, Records, SESSION_TIMEOUT_MS, tree};
+use compat::release::{self, Expected, FOLDER, ROOTS, Records, SESSION_TIMEOUT_MS, effects, tree};
 use compat::{Kind, Server, wait_until, workspace};
 use rookeeper_client::SessionId;
 use wire::{CreateMode, ErrorCode};
@@ -45,6 +45,20 @@ fixture_tests! {
     snapshot_gz snapshot_snappy separate_log_dir
     staged_uncommitted staged_committed staged_log_installed staged_epoch_pending
     staged_keeping_old_files member_run_standalone
+}
+
+fixture_tests! {
+    commit_cddd42b3 = "cddd42b3", "data", check_directory:
+    standalone_stopped standalone_killed member_stopped member_killed member_with_history
+    snapshot_gz snapshot_snappy separate_log_dir
+    staged_uncommitted staged_committed staged_log_installed staged_epoch_pending
+    staged_keeping_old_files member_run_standalone standalone_with_limits member_with_lost_writes
+}
+
+#[test]
+fn limits_lost_writes_quarantines_and_secure_ports_keep_their_effect() -> Result<()> {
+    let check = |release| effects::check_all(&workspace::binary(), &fixtures(release));
+    RELEASES[5..].iter().try_for_each(|it| check(it).context(*it))
 }
 
 #[test]

@@ -47,6 +47,11 @@ fixture_tests! {
     bench du find flags operators recipes server_script shell temporary tls
 }
 
+fixture_tests! {
+    commit_cddd42b3 = "cddd42b3", "cli", check_group:
+    cleanup exporter status
+}
+
 /// Distances from a client port to the quorum and election ports of `rookeeper ensemble`.
 const PEER_PORT_OFFSETS: [u16; 2] = [707, 1707];
 
