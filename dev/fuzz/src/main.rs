@@ -7,6 +7,7 @@
 
 mod client_input;
 mod corpus;
+mod dns;
 mod files;
 mod http_input;
 mod keeper;
@@ -139,6 +140,7 @@ pub const TARGETS: &[Target] = &[
     Target { name: "jks", run: tls::fuzz::jks, examples: tls_input::jks_files },
     Target { name: "pem", run: tls::fuzz::pem, examples: tls_input::pem_files },
     Target { name: "ocsp", run: tls::fuzz::ocsp, examples: tls_input::ocsp_responses },
+    Target { name: "dns", run: dns::reply, examples: dns::replies },
 ];
 
 #[cfg(not(feature = "campaign"))]
