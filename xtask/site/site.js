@@ -81,7 +81,17 @@ function searchForPhrases() {
 
   // mdBook listens only for keys, which misses text that is pasted with a mouse or a finger.
   const field = document.getElementById("mdbook-searchbar");
-  field?.addEventListener("input", () => field.dispatchEvent(new Event("keyup")));
+  if (!(field instanceof HTMLInputElement)) return;
+  const search = () => field.dispatchEvent(new Event("keyup"));
+  field.addEventListener("input", search);
+
+  // mdBook can run the URL's query before this script has loaded, and repeats a query only after a different one.
+  const query = field.value;
+  if (query === "") return;
+  for (const text of [`${query}.`, query]) {
+    field.value = text;
+    search();
+  }
 }
 
 /** Draws the `mermaid` blocks, as GitHub does. The library has 3 MB, so only a page with such a block loads it. */

@@ -58,6 +58,18 @@ const scenarios = {
     assert.match(await firstResult(page, line), /^docs\/operations\/troubleshooting\.html#/);
   },
 
+  async "a query in the URL finds the same, also if the index loads first"({ page }) {
+    const delayUntilSearched = async (route) => {
+      await page.locator("#mdbook-searchresults-header:not(:empty)").waitFor();
+      await route.continue();
+    };
+    await page.route("**/site-*.js", delayUntilSearched, { times: 1 });
+    await page.goto(`${BASE}index.html?search=${encodeURIComponent("节点树过大")}`);
+
+    const link = await page.locator("#mdbook-searchresults a").first().getAttribute("href");
+    assert.match(link, /^docs\/operations\/incidents\.zh-CN\.html/);
+  },
+
   async "a search finds Chinese words"({ page }) {
     assert.match(await firstResult(page, "节点树过大"), /^docs\/operations\/incidents\.zh-CN\.html#/);
     assert.match(await firstResult(page, "怎样定期备份"), /^docs\/operations\/backup\.zh-CN\.html#/);
