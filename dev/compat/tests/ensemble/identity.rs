@@ -47,7 +47,7 @@ fn elections(server: &Server) -> usize {
 /// and writes than the stopped members 2 and 3.
 fn found_again(ensemble: &mut Ensemble) -> Result<Server> {
     create_logged(ensemble, 3, "/old")?;
-    ensemble.read(2)?;
+    ensemble[2].wait_for_txn("/old")?;
     ensemble.servers.values().try_for_each(|server| committed_id(server).map(drop))?;
     ensemble.kill_all()?;
     fs::remove_dir_all(ensemble[1].files())?;

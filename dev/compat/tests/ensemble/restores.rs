@@ -46,7 +46,7 @@ pub fn rookeeper(arguments: &[&str], server: &Server) -> Result<Output> {
 fn diverge() -> Result<Ensemble> {
     let mut ensemble = Ensemble::of(&ours(3)).start()?;
     create_logged(&mut ensemble, 1, "/first")?;
-    ensemble.read(2)?;
+    ensemble[2].wait_for_txn("/first")?;
     ensemble.kill_all()?;
     let backup = |server: &Server| server.settings().folder.join("backup");
     ensemble.servers.values().take(2).try_for_each(|it| copy_data(&it.files(), &backup(it)))?;

@@ -72,8 +72,8 @@ fn check_resync(damage: impl FnOnce(&Path) -> Result<()>) -> Result<TempDir> {
     let leader = ensemble.leader()?;
     let mut load = Load::new(ensemble.addr(leader), WORKERS, seed)?;
     let lost = ensemble.next(leader);
-    // The read ensures that the member has received writes, so it has a log.
-    ensemble.read(lost)?;
+    // The member needs a log to damage. This is the root of the load's first worker.
+    ensemble[lost].wait_for_txn("/w00")?;
     ensemble[lost].kill9()?;
     load.burst(ensemble.addr(leader), 3000, BurstEnd::Drained, || Ok(()))?;
     damage(&ensemble[lost].files())?;
