@@ -483,9 +483,11 @@ fn a_job_is_stopped_under_the_proc_of_another_namespace() -> Result<()> {
 #[test]
 fn a_job_under_two_locks_gets_a_signal_once() -> Result<()> {
     for_each_row(Row::is_plain_lock, |trial| {
-        // With the inner supervisor stopped, only the outer one could reach the job.
-        let job = "trap 'echo terminated' TERM; echo $PPID > pid; echo started; \
-            while [ ! -e done ]; do sleep 0.1; done; echo ended";
+        // With the inner supervisor stopped, only the outer one could reach the job. Once the inner
+        // one continues, it passes the signal on, so the job has another trap by then.
+        let job = "trap 'echo from outer' TERM; echo $PPID > pid; echo started; \
+            while [ ! -e done ]; do sleep 0.1; done; \
+            trap 'echo from inner; exit' TERM; echo prepared; while :; do sleep 0.1; done";
         fs::write(trial.folder.path().join("job"), job)?;
         let witness = "(trap 'touch done; exit' TERM; while :; do sleep 0.1; done) &";
         let script = format!("{witness} {} lock /s -- sh job", trial.binary.display());
@@ -493,10 +495,10 @@ fn a_job_under_two_locks_gets_a_signal_once() -> Result<()> {
         kill_process(read_pid(trial)?, Signal::STOP)?;
 
         holder.signal(Signal::TERM)?;
-        holder.wait_for_line("ended")?;
+        holder.wait_for_line("prepared")?;
         kill_process(read_pid(trial)?, Signal::CONT)?;
         let (_, output) = holder.finish()?;
-        ensure!(!output.contains("terminated"), "{output}");
+        ensure!(output.contains("from inner") && !output.contains("from outer"), "{output}");
         Ok(())
     })
 }
