@@ -4,9 +4,10 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use compat::Server;
-use procfs::process::Process;
+use nix::time::clock_getcpuclockid;
+use nix::unistd::Pid;
 
 use super::Fixture;
 use super::report::{figures, load_figures};
@@ -86,11 +87,28 @@ impl Fixture<'_> {
     }
 }
 
-/// The CPU time of a process's live threads. Its total is counted in ticks of 10 ms, too coarse for
-/// an idle server.
+/// The CPU time of a process, with that of the threads that have exited, as a JVM's do while it is
+/// idle. The total in `/proc` is counted in ticks of 10 ms, too coarse for an idle server.
 fn cpu_time(pid: u32) -> Result<Duration> {
-    let threads = Process::new(pid.cast_signed())?.tasks()?.flatten();
-    let times_ns = threads.filter_map(|thread| Some(thread.schedstat().ok()?.sum_exec_runtime));
-    let total_ns = times_ns.reduce(|sum, it| sum + it);
-    Ok(Duration::from_nanos(total_ns.context("the kernel reports no schedstat")?))
+    let clock = clock_getcpuclockid(Pid::from_raw(pid.cast_signed()))?;
+    Ok(clock.now()?.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::time::ClockId;
+
+    use super::*;
+
+    #[test]
+    fn the_cpu_time_includes_threads_that_have_exited() {
+        let work = Duration::from_millis(50);
+        let thread_time = || Duration::from(ClockId::CLOCK_THREAD_CPUTIME_ID.now().unwrap());
+
+        let before = cpu_time(std::process::id()).unwrap();
+        thread::spawn(move || while thread_time() < work {}).join().unwrap();
+        let after = cpu_time(std::process::id()).unwrap();
+
+        assert!(after >= before + work, "{before:?}, then {after:?}");
+    }
 }
