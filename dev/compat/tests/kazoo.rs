@@ -145,6 +145,8 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
         "-o",
         "log_cli=false",
         "--timeout=90",
+        "-p",
+        "repeated_timeout",
     ]);
     command.arg(format!("--basetemp={}", folder.join("pytest").display())).args(tests);
     if servers == Servers::One {
