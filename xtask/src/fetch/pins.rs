@@ -65,6 +65,19 @@ pub const JARS: &[Jars] = &[
             "org.jline:jline:3.25.1",
         ],
     },
+    Jars {
+        name: "3.10",
+        artifacts: &[
+            "org.apache.zookeeper:zookeeper:3.10.0",
+            "io.dropwizard.metrics:metrics-core:4.1.12.1",
+            "org.xerial.snappy:snappy-java:1.1.10.5",
+            "io.netty:netty-handler:4.1.138.Final",
+            "io.netty:netty-transport-native-epoll:4.1.138.Final",
+            "ch.qos.logback:logback-classic:1.3.15",
+            "commons-cli:commons-cli:1.5.0",
+            "org.jline:jline:3.30.14",
+        ],
+    },
     // The libraries of the admin server and the Prometheus endpoint. They are apart from "3.9",
     // because every Java server that finds them opens port 8080.
     Jars {

@@ -26,10 +26,12 @@ pub enum Release {
     V3_6,
     /// The 3.7 line.
     V3_7,
-    /// The line before the current one.
+    /// The 3.8 line.
     V3_8,
-    /// The current line, which is the reference for compatibility.
+    /// The reference for compatibility. Where 3.10 has another default, ours is that of this line.
     V3_9,
+    /// The newest line.
+    V3_10,
 }
 
 impl Release {
@@ -43,6 +45,7 @@ impl Release {
             Self::V3_7 => "3.7",
             Self::V3_8 => "3.8",
             Self::V3_9 => "3.9",
+            Self::V3_10 => "3.10",
         }
     }
 
