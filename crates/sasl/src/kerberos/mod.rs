@@ -7,6 +7,7 @@ pub(crate) mod config;
 pub(crate) mod initiator;
 pub(crate) mod kdc;
 pub(crate) mod keytab;
+pub(crate) mod locator;
 pub(crate) mod replay_cache;
 #[cfg(test)]
 mod tests;

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use super::basics::lock;
 use super::codec::decode;
 use super::config::Config;
-use crate::{Error, Result, bail};
+use super::locator::find_kdcs;
+use crate::{Error, Result};
 
 const PORT: u16 = 88;
 
@@ -110,27 +111,6 @@ impl Request<'_> {
         }
         Err(failure)
     }
-}
-
-/// The KDCs of krb5.conf, or else those of the realm's SRV records, as in Java.
-fn find_kdcs(config: &Config, realm: &str) -> Result<Vec<String>> {
-    let listed = config.kdcs(realm)?;
-    if !listed.is_empty() {
-        return Ok(listed.into_iter().map(String::from).collect());
-    }
-
-    let unlisted = format!("krb5.conf names no kdc for realm {realm}");
-    for protocol in ["udp", "tcp"] {
-        let found = platform::dns::services(&format!("_kerberos._{protocol}.{realm}"));
-        let found = found.map_err(|error| {
-            Error::transient(format!("{unlisted}, and its SRV lookup failed: {error}"))
-        })?;
-
-        if !found.is_empty() {
-            return Ok(found.iter().map(|(host, port)| format!("{host}:{port}")).collect());
-        }
-    }
-    bail!("{unlisted}, and DNS has no SRV record _kerberos._udp.{realm}")
 }
 
 fn resolve(kdc: &str) -> io::Result<Vec<SocketAddr>> {
