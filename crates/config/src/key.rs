@@ -81,6 +81,7 @@ pub(crate) enum Release {
     V0_1_0,
     V0_1_1,
     V0_1_2,
+    V0_3_0,
 }
 
 impl Release {
@@ -91,6 +92,7 @@ impl Release {
             Self::V0_1_0 => "0.1.0",
             Self::V0_1_1 => "0.1.1 or earlier",
             Self::V0_1_2 => "0.1.2 or earlier",
+            Self::V0_3_0 => "0.3.0 or earlier",
         }
     }
 }

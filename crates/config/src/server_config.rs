@@ -128,7 +128,7 @@ impl ServerConfig {
         let prometheus = prometheus::read(settings)?;
         let console = console::read(settings, &listen)?;
 
-        let tls = Tls::read(settings, &mut listen, ensemble.is_some(), admin.as_ref())?;
+        let tls = Tls::read(settings, &mut listen, ensemble.as_ref(), admin.as_ref())?;
         let tls = Tls { metrics: prometheus::read_tls(settings, prometheus.as_ref())?, ..tls };
         let access = Access::read(settings, tls.has_x509_scheme)?;
         let features = Features::read(settings);

@@ -3,6 +3,7 @@
 //! - `properties`, `number`, `server_line`: Java's properties and numbers, and `server.N` lines.
 //! - `text`: the encodings in which editors save files.
 //! - `escape`, `secrets`: make text safe to show, without control characters or passwords.
+//! - `protection`: recognizes the keys that must not be ignored quietly.
 
 #![no_std]
 
@@ -11,6 +12,7 @@ extern crate alloc;
 pub mod escape;
 pub mod number;
 pub mod properties;
+pub mod protection;
 pub mod secrets;
 pub mod server_line;
 pub mod text;

@@ -115,8 +115,10 @@ pub fn peer_subject(connection: &rustls::CommonState) -> Option<String> {
 
 /// The role of a certificate's owner in a handshake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Side {
+pub enum Side {
+    /// It accepts the connection.
     Server,
+    /// It opens the connection.
     Client,
 }
 

@@ -1,11 +1,10 @@
-//! Loaded stores, their reload, and the rustls configuration of a connection.
+//! Loaded stores, and the rustls configuration of a connection.
 
 use std::net::IpAddr;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::{env, fmt};
 
-use aws_lc_rs::digest::{SHA256, digest};
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::{CryptoProvider, aws_lc_rs::default_provider};
 use rustls::pki_types::{ServerName, UnixTime};
@@ -16,6 +15,7 @@ use rustls::{NamedGroup, SignatureScheme, SupportedCipherSuite};
 
 use crate::certificate::{Side, name_text};
 use crate::p521::P521;
+use crate::reloadable::Stores;
 use crate::store::{self, Identity};
 use crate::verify::Verifier;
 use crate::verify::names::NameCheck;
@@ -35,8 +35,8 @@ const SYSTEM_BUNDLES: [&str; 4] = [
 pub struct Context {
     settings: Settings,
     provider: Arc<CryptoProvider>,
-    keys: Reloadable<Vec<Identity>>,
-    trust: Reloadable<TrustStore>,
+    keys: Stores<Vec<Identity>>,
+    trust: Stores<TrustStore>,
     revocation: Option<Arc<RevocationChecker>>,
 }
 
@@ -49,17 +49,20 @@ impl fmt::Debug for Context {
 impl Context {
     /// Reads the stores. This blocks, for up to a second with a strongly encrypted one.
     pub fn load(settings: Settings) -> Result<Self, Error> {
-        let prefix = settings.purpose.prefix();
-        let trust_store = match &settings.trust_store {
+        let bundle = match &settings.trust_store {
             None if settings.purpose == Purpose::Client => Some(system_bundle()?),
-            file => file.clone(),
+            _ => None,
         };
 
-        let key_store = settings.key_store.clone();
+        // A store that no side of this purpose uses is not read, so it need not exist.
+        let if_taken = |side| settings.purpose.sides().contains(&side).then_some(side);
+        let keys_of = |side| settings.key_store_of(if_taken(side)?);
+        let trust_of = |side| settings.trust_store_of(if_taken(side)?).or(bundle.as_ref());
+
         let keys =
-            Reloadable::load(format!("{prefix}keyStore"), key_store, store::parse_identities)?;
+            Stores::load(keys_of(Side::Server), keys_of(Side::Client), store::parse_identities)?;
         let trust =
-            Reloadable::load(format!("{prefix}trustStore"), trust_store, |bytes, password| {
+            Stores::load(trust_of(Side::Server), trust_of(Side::Client), |bytes, password| {
                 TrustStore::new(store::parse_trusted(bytes, password)?)
             })?;
 
@@ -90,26 +93,28 @@ impl Context {
     /// its path if new connections now use it, or why the previous content stays in use. Each
     /// change is reported once. Comparing content also catches a swapped symlink (C-063).
     pub fn reload(&self) -> Vec<Result<PathBuf, Error>> {
-        [self.keys.reload(), self.trust.reload()].into_iter().flatten().collect()
+        self.keys.reload().chain(self.trust.reload()).collect()
     }
 
-    /// The chain of each usable key, leaf first.
-    pub fn key_chains(&self) -> Vec<Vec<CertificateInfo>> {
-        self.keys.current().iter().map(|identity| identity.chain.clone()).collect()
+    /// The chain of each usable key that this endpoint has for `side`, leaf first.
+    pub fn key_chains(&self, side: Side) -> Vec<Vec<CertificateInfo>> {
+        self.keys.current(side).iter().map(|identity| identity.chain.clone()).collect()
     }
 
-    /// The certificates of the trust store.
-    pub fn trusted_certificates(&self) -> Vec<CertificateInfo> {
-        self.trust.current().certificates().cloned().collect()
+    /// The certificates that this endpoint trusts when it is on `side`.
+    pub fn trusted_certificates(&self, side: Side) -> Vec<CertificateInfo> {
+        self.trust.current(side).certificates().cloned().collect()
     }
 
-    /// Checks that a peer with the same trust store accepts one of the keys, as a server or as a
-    /// client. Names and revocation are not checked. The error is the cause.
-    pub fn check_own_trust(&self, as_server: bool) -> Result<(), String> {
-        let side = if as_server { Side::Server } else { Side::Client };
-        let trust = self.trust.current();
+    /// Checks that a peer with the same settings accepts one of the keys for `side`. Names and
+    /// revocation are not checked. The error is the cause.
+    pub fn check_own_trust(&self, side: Side) -> Result<(), String> {
+        let trust = self.trust.current(match side {
+            Side::Server => Side::Client,
+            Side::Client => Side::Server,
+        });
         let mut result = Err("there is no key store".to_owned());
-        for identity in self.keys.current().iter() {
+        for identity in self.keys.current(side).iter() {
             if let Some((leaf, rest)) = identity.key.cert.split_first() {
                 result = result.or(trust.build_path(leaf, rest, side, UnixTime::now()).map(drop));
             }
@@ -140,10 +145,10 @@ impl Context {
             .with_protocol_versions(&settings.versions())?;
         let builder = match settings.client_auth {
             ClientAuth::None => builder.with_no_client_auth(),
-            _ => builder.with_client_cert_verifier(self.verifier(name_check)),
+            _ => builder.with_client_cert_verifier(self.verifier(Side::Server, name_check)),
         };
 
-        let mut config = builder.with_cert_resolver(self.resolver());
+        let mut config = builder.with_cert_resolver(self.resolver(Side::Server));
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         Ok(Arc::new(config))
@@ -169,8 +174,8 @@ impl Context {
         let mut config = ClientConfig::builder_with_provider(self.provider.clone())
             .with_protocol_versions(&settings.versions())?
             .dangerous()
-            .with_custom_certificate_verifier(self.verifier(name_check))
-            .with_client_cert_resolver(self.resolver());
+            .with_custom_certificate_verifier(self.verifier(Side::Client, name_check))
+            .with_client_cert_resolver(self.resolver(Side::Client));
         config.resumption = Resumption::disabled();
 
         // The name is only for SNI. Java rejects one with an underscore.
@@ -178,9 +183,9 @@ impl Context {
         Ok((Arc::new(config), name.unwrap_or_else(|| address.into())))
     }
 
-    fn verifier(&self, name_check: Option<NameCheck>) -> Arc<Verifier> {
+    fn verifier(&self, side: Side, name_check: Option<NameCheck>) -> Arc<Verifier> {
         Arc::new(Verifier {
-            trust: self.trust.current(),
+            trust: self.trust.current(side),
             name_check,
             revocation: self.revocation.clone(),
             is_mandatory: self.settings.client_auth == ClientAuth::Need,
@@ -188,8 +193,11 @@ impl Context {
         })
     }
 
-    fn resolver(&self) -> Arc<KeyResolver> {
-        Arc::new(KeyResolver { keys: self.keys.current(), suites: self.settings.suites.clone() })
+    fn resolver(&self, side: Side) -> Arc<KeyResolver> {
+        Arc::new(KeyResolver {
+            keys: self.keys.current(side),
+            suites: self.settings.suites.clone(),
+        })
     }
 }
 
@@ -198,89 +206,8 @@ fn system_bundle() -> Result<StoreFile, Error> {
     let path = env::var_os("SSL_CERT_FILE").map(PathBuf::from).or_else(installed);
     let problem = "not set, and the system has no CA bundle; name the file with the servers' CA";
     let path = path.ok_or_else(|| Purpose::Client.error("trustStore.location", problem))?;
-    Ok(StoreFile { path, password: Password::Text(String::new()) })
-}
-
-type Parse<T> = fn(&[u8], &str) -> Result<T, String>;
-
-/// The last good content of a store. It is empty if no file is set.
-struct Reloadable<T> {
-    /// The start of the store's properties, such as `ssl.keyStore`.
-    key: String,
-    file: Option<StoreFile>,
-    parse: Parse<T>,
-    current: Mutex<Arc<T>>,
-    /// A hash of what the last attempt read, or why it could not read.
-    last_read: Mutex<Result<Vec<u8>, Error>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-impl<T: Default> Reloadable<T> {
-    fn load(key: String, file: Option<StoreFile>, parse: Parse<T>) -> Result<Self, Error> {
-        let last_read = Mutex::new(Ok(Vec::new()));
-        let store = Self { key, file, parse, current: Mutex::default(), last_read };
-        store.reload().transpose()?;
-        Ok(store)
-    }
-
-    fn current(&self) -> Arc<T> {
-        lock(&self.current).clone()
-    }
-
-    /// Returns `None` if nothing has changed.
-    fn reload(&self) -> Option<Result<PathBuf, Error>> {
-        let file = self.file.as_ref()?;
-        let mut last_read = lock(&self.last_read);
-
-        let read = self.read(file);
-        let hash = read.as_ref().map_err(Error::clone).map(|(bytes, password)| {
-            [digest(&SHA256, bytes).as_ref(), digest(&SHA256, password.as_bytes()).as_ref()]
-                .concat()
-        });
-        if *last_read == hash {
-            return None;
-        }
-        *last_read = hash;
-
-        Some(read.and_then(|(bytes, password)| {
-            let parsed = (self.parse)(&bytes, &password).or_else(|problem| {
-                // The exact text comes first, because a store may have been made with it.
-                let bare = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-                match file.password {
-                    Password::File(_) if bare != password => (self.parse)(&bytes, bare),
-                    _ => Err(problem),
-                }
-            });
-
-            let parsed = parsed.map_err(|problem| self.error("location", &file.path, problem))?;
-            *lock(&self.current) = Arc::new(parsed);
-            Ok(file.path.clone())
-        }))
-    }
-
-    fn read(&self, file: &StoreFile) -> Result<(Vec<u8>, String), Error> {
-        let read = |name, path: &Path| {
-            store::read_file(path).map_err(|error| {
-                self.error(name, path, format!("{error}; check the path and its permissions"))
-            })
-        };
-
-        let password = match &file.password {
-            Password::Text(text) => text.clone(),
-            Password::File(path) => {
-                let text = String::from_utf8_lossy(&read("passwordPath", path)?).into_owned();
-                text.strip_suffix('\n').unwrap_or(&text).to_owned()
-            }
-        };
-        Ok((read("location", &file.path)?, password))
-    }
-
-    fn error(&self, name: &str, path: &Path, problem: String) -> Error {
-        Error::File { key: format!("{}.{name}", self.key), path: path.into(), problem }
-    }
+    let key = "ssl.trustStore".to_owned();
+    Ok(StoreFile { key, path, password: Password::Text(String::new()) })
 }
 
 /// Picks among several keys as Java does: one that the peer can use, preferably valid now.

@@ -10,7 +10,7 @@
 //! [may block](Context::may_block) do I/O.
 //!
 //! # Modules
-//! - `settings`, `context`: Java's properties, and the stores that are loaded from them.
+//! - `settings`, `context`, `reloadable`: Java's properties, and the stores that are loaded from them.
 //! - `store/`: reads JKS, PKCS12 and PEM files.
 //! - `verify/`: checks a certificate's path, usage, name and revocation, in that order.
 //! - `certificate`, `der`: what a certificate says, and its encoding.
@@ -22,16 +22,18 @@ mod der;
 mod error;
 pub mod fuzz;
 mod p521;
+mod reloadable;
 mod settings;
 mod store;
 #[cfg(test)]
 mod tests;
 mod verify;
 
-pub use certificate::{CertificateInfo, peer_subject};
+pub use certificate::{CertificateInfo, Side, peer_subject};
 pub use context::Context;
 pub use error::{Error, describe};
 pub use rustls;
+pub use settings::property_names;
 pub use settings::{ClientAuth, NamePolicy, Password, Purpose, Settings, StoreFile};
 pub use verify::names::{NameCheck, resolve_host};
 

@@ -8,7 +8,34 @@ use rustls::crypto::aws_lc_rs::cipher_suite as suite;
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
-use crate::Error;
+use crate::{Error, Side};
+
+/// The stores. The last two replace one of the first two for one side of a handshake.
+const STORES: [&str; 4] = ["keyStore", "trustStore", "client.keyStore", "server.trustStore"];
+
+/// What follows the name of a store in its properties.
+const STORE_PROPERTIES: [&str; 4] = ["location", "password", "passwordPath", "type"];
+
+/// The properties that are not about a store.
+const OTHER_PROPERTIES: [&str; 11] = [
+    "allowReverseDnsLookup",
+    "ciphersuites",
+    "clientAuth",
+    "clientHostnameVerification",
+    "context.supplier.class",
+    "crl",
+    "enabledProtocols",
+    "handshakeDetectionTimeoutMillis",
+    "hostnameVerification",
+    "ocsp",
+    "protocol",
+];
+
+/// The names that [`Settings::parse`] reads after the [prefix](Purpose::prefix).
+pub fn property_names() -> impl Iterator<Item = String> {
+    let of_store = |store| STORE_PROPERTIES.map(|name| format!("{store}.{name}"));
+    STORES.into_iter().flat_map(of_store).chain(OTHER_PROPERTIES.map(str::to_owned))
+}
 
 /// The suites by IANA name. As in Java, all are enabled by default.
 static SUITES: [(&str, &SupportedCipherSuite); 9] = [
@@ -46,6 +73,15 @@ impl Purpose {
         match self {
             Self::Client | Self::ClientPort => "ssl.",
             Self::Quorum => "ssl.quorum.",
+        }
+    }
+
+    /// The sides of a handshake that an endpoint with this purpose takes.
+    pub fn sides(self) -> &'static [Side] {
+        match self {
+            Self::Client => &[Side::Client],
+            Self::ClientPort => &[Side::Server],
+            Self::Quorum => &[Side::Server, Side::Client],
         }
     }
 
@@ -98,6 +134,8 @@ impl fmt::Debug for Password {
 /// A key store or trust store: JKS, PKCS12 or PEM, recognized by content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreFile {
+    /// The start of the store's properties, such as `ssl.keyStore`.
+    pub key: String,
     /// The file.
     pub path: PathBuf,
     /// The password of the store and of its keys.
@@ -113,6 +151,10 @@ pub struct Settings {
     pub key_store: Option<StoreFile>,
     /// The trusted certificates. A client without one uses the system's CA bundle.
     pub trust_store: Option<StoreFile>,
+    /// `client.keyStore`, which replaces `key_store` for the dialing side.
+    pub client_key_store: Option<StoreFile>,
+    /// `server.trustStore`, which replaces `trust_store` for the accepting side.
+    pub server_trust_store: Option<StoreFile>,
     /// Whether the accepting side asks for a certificate.
     pub client_auth: ClientAuth,
     /// The dialing side's check, from `hostnameVerification`.
@@ -155,6 +197,8 @@ impl Settings {
             purpose,
             key_store: parser.store("keyStore")?,
             trust_store: parser.store("trustStore")?,
+            client_key_store: parser.store_of(Side::Client, "client.keyStore")?,
+            server_trust_store: parser.store_of(Side::Server, "server.trustStore")?,
             client_auth: parser.client_auth()?,
             server_names,
             client_names,
@@ -181,16 +225,32 @@ impl Settings {
         }
 
         let problem = match purpose {
+            Purpose::Quorum if self.server_trust_store.is_some() => {
+                "not set; name the file with the CA of the members' server certificates, which \
+                 may be the system's bundle"
+            }
             Purpose::Quorum => "not set; name the file with the members' CA or certificates",
             Purpose::ClientPort if self.client_auth == ClientAuth::Need => {
                 "not set; name the file with the clients' CA, or set ssl.clientAuth=none"
             }
             Purpose::ClientPort | Purpose::Client => return Ok(()),
         };
-        match self.trust_store {
-            Some(_) => Ok(()),
-            None => Err(purpose.error("trustStore.location", problem)),
+        match purpose.sides().iter().all(|side| self.trust_store_of(*side).is_some()) {
+            true => Ok(()),
+            false => Err(purpose.error("trustStore.location", problem)),
         }
+    }
+
+    /// The store with the certificate that this endpoint presents when it is on `side`.
+    pub fn key_store_of(&self, side: Side) -> Option<&StoreFile> {
+        let own = self.client_key_store.as_ref().filter(|_| side == Side::Client);
+        own.or(self.key_store.as_ref())
+    }
+
+    /// The store by which this endpoint judges its peer when it is on `side`.
+    pub fn trust_store_of(&self, side: Side) -> Option<&StoreFile> {
+        let own = self.server_trust_store.as_ref().filter(|_| side == Side::Server);
+        own.or(self.trust_store.as_ref())
     }
 
     /// Whether the dialing side checks the server's name.
@@ -275,7 +335,12 @@ impl Parser<'_> {
             Some(path) => Password::File(path.into()),
             None => Password::Text(text.unwrap_or_default()),
         };
-        Ok(Some(StoreFile { path: path.into(), password }))
+        Ok(Some(StoreFile { key: self.key(store), path: path.into(), password }))
+    }
+
+    /// Reads a store that only `side` uses. Servers and clients often share their JVM flags.
+    fn store_of(&self, side: Side, store: &str) -> Result<Option<StoreFile>, Error> {
+        if self.purpose.sides().contains(&side) { self.store(store) } else { Ok(None) }
     }
 
     fn client_auth(&self) -> Result<ClientAuth, Error> {

@@ -15,7 +15,9 @@ use x509_parser::asn1_rs::Tag;
 
 use crate::certificate::name_text;
 use crate::der::encode;
-use crate::{CertificateInfo, Context, Error, Purpose, Settings, describe, fuzz, peer_subject};
+use crate::{
+    CertificateInfo, Context, Error, Purpose, Settings, Side, describe, fuzz, peer_subject,
+};
 
 struct Party {
     issuer: Issuer<'static, KeyPair>,
@@ -304,7 +306,7 @@ fn unusable_settings_are_refused_and_passwords_are_hidden() {
 fn a_broken_store_is_reported_once_and_the_old_one_stays() {
     let (old, new) = (Party::new("old", None, |_| {}), Party::new("new", None, |_| {}));
     let server = endpoint(Purpose::ClientPort, Some(&old), &old.chain, "");
-    let subject = || server.context.key_chains()[0][0].subject.clone();
+    let subject = || server.context.key_chains(Side::Server)[0][0].subject.clone();
     let path: PathBuf = server.dir.path().join("keys");
     assert_eq!(server.context.reload(), []);
     fs::write(&path, old.issuer.key().serialize_pem() + &new.chain).unwrap();
@@ -320,7 +322,7 @@ fn pem_files_may_be_joined_without_a_newline() {
     for mark in ["", "\u{feff}"] {
         let joined = format!("{mark}{}{mark}{}", first.chain.trim_end(), second.chain);
         let client = endpoint(Purpose::Client, None, &joined, "");
-        assert_eq!(client.context.trusted_certificates().len(), 2);
+        assert_eq!(client.context.trusted_certificates(Side::Client).len(), 2);
     }
 }
 
@@ -401,4 +403,81 @@ fn damaged_certificates_do_not_panic() {
             }
         }
     }
+}
+
+/// Adds a store for one side to `extra`, and returns the folder that holds it.
+fn side_store(key: &str, content: &str, extra: &mut String) -> TempDir {
+    let dir = TempDir::new().unwrap();
+    fs::write(dir.path().join("store"), content).unwrap();
+    *extra += &format!(" {key}.location={}/store", dir.path().display());
+    dir
+}
+
+#[test]
+fn the_trust_store_of_the_accepting_side_replaces_the_shared_one() {
+    let (public, private) = (Party::new("public", None, as_ca), Party::new("private", None, as_ca));
+    let mut extra = String::new();
+    let _dir = side_store("ssl.server.trustStore", &private.chain, &mut extra);
+
+    let admit = |ca| admit(Some(&Party::new("app", Some(ca), |_| {})), &public.chain, &extra);
+
+    assert_eq!(admit(&private), Ok(Some("CN=app".into())));
+    assert_refused(admit(&public), "does not lead to the trust store");
+}
+
+#[test]
+fn members_use_the_stores_of_each_side_and_reload_them() {
+    let (public, private) = (Party::new("public", None, as_ca), Party::new("private", None, as_ca));
+    let issue =
+        |name, ca, usage| Party::new(name, Some(ca), |p| p.extended_key_usages = vec![usage]);
+    let server = issue("server", &public, ExtendedKeyUsagePurpose::ServerAuth);
+    let dialer = issue("dialer", &private, ExtendedKeyUsagePurpose::ClientAuth);
+    let mut extra = String::new();
+    let keys = side_store("ssl.quorum.client.keyStore", &dialer.key_store(), &mut extra);
+    let trust = side_store("ssl.quorum.server.trustStore", &private.chain, &mut extra);
+    let member = endpoint(Purpose::Quorum, Some(&server), &public.chain, &extra);
+
+    assert_eq!(handshake(&member, &member, "localhost"), Ok(Some("CN=dialer".into())));
+    assert_eq!(member.context.check_own_trust(Side::Server), Ok(()));
+    assert_eq!(member.context.check_own_trust(Side::Client), Ok(()));
+
+    let next_ca = Party::new("next", None, as_ca);
+    let renewed = issue("renewed", &next_ca, ExtendedKeyUsagePurpose::ClientAuth);
+    fs::write(keys.path().join("store"), renewed.key_store()).unwrap();
+    assert_eq!(member.context.reload(), [Ok(keys.path().join("store"))]);
+    assert_refused(handshake(&member, &member, "localhost"), "does not lead to the trust store");
+
+    fs::write(trust.path().join("store"), &next_ca.chain).unwrap();
+    assert_eq!(member.context.reload(), [Ok(trust.path().join("store"))]);
+    assert_eq!(handshake(&member, &member, "localhost"), Ok(Some("CN=renewed".into())));
+}
+
+#[test]
+fn a_store_for_one_side_stands_alone() {
+    let own = Party::new("zk", None, |_| {});
+    let mut extra = "ssl.keyStore.location=/missing ssl.keyStore.password=shared".to_owned();
+    let _dir = side_store("ssl.client.keyStore", &own.key_store(), &mut extra);
+
+    let client = endpoint(Purpose::Client, None, &own.chain, &extra);
+
+    let store = client.context.settings().key_store_of(Side::Client).unwrap();
+    assert_eq!(store.password, crate::Password::Text(String::new()));
+    let port = "ssl.keyStore.location=a ssl.server.trustStore.location=/missing";
+    let error =
+        Context::load(Settings { key_store: None, ..parse(Purpose::ClientPort, port).unwrap() });
+    assert_refused(error, "ssl.server.trustStore.location");
+}
+
+/// A name that is listed and not read would be ignored without a warning.
+#[test]
+fn the_listed_properties_are_those_that_are_read() {
+    let read = std::cell::RefCell::new(std::collections::BTreeSet::new());
+
+    Settings::parse(Purpose::Quorum, &|key| {
+        read.borrow_mut().extend(key.strip_prefix("ssl.quorum.").map(str::to_owned));
+        key.ends_with(".location").then(|| "file".to_owned())
+    })
+    .unwrap();
+
+    assert_eq!(read.into_inner(), crate::property_names().collect());
 }

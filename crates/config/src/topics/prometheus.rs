@@ -136,9 +136,10 @@ fn parse_tls(
         (false, false) => "none",
     };
 
-    // The other keys are those of a client port, with a prefix.
+    // The other keys are those of a client port, with a prefix. Java has no store per side here.
     let property = |key: &str| match key {
         "ssl.clientAuth" => Some(client_auth.to_owned()),
+        _ if key.starts_with("ssl.server.") => None,
         _ => get(&format!("metricsProvider.{key}")),
     };
     let parsed = tls::Settings::parse(tls::Purpose::ClientPort, &property).map_err(|error| {

@@ -7,7 +7,7 @@ use tls::{ClientAuth, NamePolicy, Purpose};
 
 use super::access::is_registered;
 use super::prelude::*;
-use crate::{Admin, Listen, Scheme};
+use crate::{Admin, Ensemble, Listen, Scheme};
 
 topic! { "TLS";
     /// Port for clients that serves only [TLS](../operations/tls.md).
@@ -54,6 +54,9 @@ const JVM_RESTRICTIONS: [(&str, &str); 3] = [
 pub struct Tls {
     /// TLS for clients; `None` if no port offers it.
     pub client: Option<ClientTls>,
+    /// For a secure port that a reconfiguration may add: its settings, or why there are none. It is
+    /// `Some` on a member with `reconfigEnabled` whose `client` is `None`.
+    pub standby: Option<Result<ClientTls, String>>,
     /// TLS between servers; `None` if it is off, or the server is standalone.
     pub quorum: Option<QuorumTls>,
     /// HTTPS of the admin server; `None` if it is off.
@@ -102,16 +105,22 @@ impl Tls {
     pub(crate) fn read(
         settings: &Settings,
         listen: &mut Listen,
-        is_member: bool,
+        ensemble: Option<&Ensemble>,
         admin: Option<&Admin>,
     ) -> Result<Tls, ConfigError> {
         let reader = Reader { settings, used: RefCell::default() };
         let client = reader.client_tls(listen)?;
         let https = admin.filter(|admin| admin.scheme != Scheme::Http);
+
+        // A mistake in these settings must not stop a member that does not use them yet.
+        let may_get_port = client.is_none() && ensemble.is_some_and(|it| it.files.is_some());
+        let standby = may_get_port.then(|| reader.client_port(false).map_err(|it| it.to_string()));
+
         let tls = Tls {
             has_x509_scheme: client.is_some() || is_registered(settings, "X509"),
             client,
-            quorum: if is_member { reader.quorum_tls()? } else { None },
+            standby,
+            quorum: if ensemble.is_some() { reader.quorum_tls()? } else { None },
             admin: https.map(|admin| reader.admin_tls(admin)).transpose()?,
             metrics: None,
             // An empty value would match every certificate that has only alternative names.
@@ -168,7 +177,10 @@ impl Reader<'_> {
             )));
             return Ok(None);
         }
+        self.client_port(is_unified).map(Some)
+    }
 
+    fn client_port(&self, is_unified: bool) -> Result<ClientTls, ConfigError> {
         if self.get("ssl.authProvider").is_some_and(|scheme| scheme.trim() != "x509") {
             let problem = "Java classes cannot be loaded, so only x509 is supported";
             return Err(self.error("ssl.authProvider", problem));
@@ -178,7 +190,7 @@ impl Reader<'_> {
         let handshakes_max = limit.unwrap_or(HANDSHAKE_LIMIT.default);
         let is_handshake_limit_set = limit.is_some();
         let settings = self.parse(Purpose::ClientPort)?;
-        Ok(Some(ClientTls { settings, is_unified, handshakes_max, is_handshake_limit_set }))
+        Ok(ClientTls { settings, is_unified, handshakes_max, is_handshake_limit_set })
     }
 
     fn quorum_tls(&self) -> Result<Option<QuorumTls>, ConfigError> {
@@ -197,13 +209,21 @@ impl Reader<'_> {
         }))
     }
 
-    /// As in Java, the admin server uses the stores of the quorum ports, and checks no host name.
+    /// As in Java, the admin server uses the shared stores of the quorum ports, and checks no host
+    /// name.
     fn admin_tls(&self, admin: &Admin) -> Result<tls::Settings, ConfigError> {
         let client_auth = if admin.needs_client_auth { ClientAuth::Need } else { ClientAuth::None };
         let settings = self.parse(Purpose::Quorum)?;
         let server_names = NamePolicy::Ignore;
         let client_names = NamePolicy::Ignore;
-        Ok(tls::Settings { client_auth, server_names, client_names, ..settings })
+        Ok(tls::Settings {
+            client_auth,
+            server_names,
+            client_names,
+            client_key_store: None,
+            server_trust_store: None,
+            ..settings
+        })
     }
 
     fn get(&self, key: &str) -> Option<String> {
@@ -241,7 +261,7 @@ impl Reader<'_> {
 
         let is_on = |key: &&str| match key.starts_with("ssl.quorum.") {
             true => tls.quorum.is_some() || tls.admin.is_some(),
-            false => tls.client.is_some(),
+            false => tls.client.is_some() || matches!(tls.standby, Some(Ok(_))),
         };
         let (unknown, off): (Vec<_>, Vec<_>) = unused.partition(is_on);
         let list = |keys: Vec<&str>| (!keys.is_empty()).then(|| keys.join(", "));

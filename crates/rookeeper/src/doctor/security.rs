@@ -3,7 +3,7 @@
 //! Unusable stores, JAAS files and keytabs stop the start, so the other sections report those.
 
 use config::{Ensemble, OwnTicket, ServerConfig, ServerLogin};
-use tls::{CertificateInfo, Context, Purpose, Settings};
+use tls::{CertificateInfo, Context, Purpose, Settings, Side};
 
 use super::tls_peers;
 
@@ -57,45 +57,67 @@ impl SecurityReport {
     fn check_tls(&mut self, title: &str, settings: &Settings, hosts: &[&str]) {
         let Ok(context) = Context::load(settings.clone()) else { return };
         let now = cli::ensemble::certs::now_secs().cast_signed();
-        let chains = context.key_chains();
-        let trusted = context.trusted_certificates();
+        let trusted = tls_peers::trusted_certificates(&context);
         self.lines.push(format!("{title}; trusted certificates: {}", trusted.len()));
-
-        let is_valid = |certificate: &CertificateInfo| certificate.is_valid_at(now);
-        let has_valid_key = chains.iter().any(|chain| chain.iter().all(is_valid));
-        let leaves: Vec<_> = chains.iter().filter_map(|chain| chain.first()).collect();
-        for leaf in &leaves {
-            let addresses = leaf.addresses.iter().map(ToString::to_string);
-            let names: Vec<_> = leaf.dns_names.iter().cloned().chain(addresses).collect();
-            let subject = &leaf.subject;
-            let days = (leaf.not_after - now).max(0) / DAY_SECS;
-            self.lines.push(format!("  {subject}, names [{}], {days} days left", names.join(", ")));
+        if let Some(store) = &settings.server_trust_store {
+            self.lines.push(format!("  only {} decides who may connect", store.key));
         }
 
-        for certificate in chains.iter().flatten() {
-            self.check_dates(certificate, now, !has_valid_key);
+        self.check_keys(&context.key_chains(Side::Server), "", now);
+        if settings.client_key_store.is_some() {
+            self.check_keys(&context.key_chains(Side::Client), "for dialing: ", now);
         }
         for certificate in &trusted {
             self.check_dates(certificate, now, false);
         }
 
-        let is_quorum = settings.purpose == Purpose::Quorum;
-        if !leaves.iter().any(|leaf| leaf.allows_server) {
+        if !tls_peers::leaves(&context, Side::Server).iter().any(|leaf| leaf.allows_server) {
             self.add(true, "the key usage excludes a server; issue a certificate with serverAuth");
         }
-        if is_quorum
-            && let Err(cause) = context.check_own_trust(true).and(context.check_own_trust(false))
-        {
-            // Each member may have a trust store with only the other members.
-            let is_error = !leaves.iter().any(|leaf| leaf.allows_client);
-            self.add(
-                is_error,
-                &format!("a member with this trust store refuses this one: {cause}"),
-            );
+        if settings.purpose == Purpose::Quorum {
+            self.check_own_trust(&context);
         }
 
         for (is_error, text) in tls_peers::predict(&context, hosts, &mut self.unchecked) {
             self.add(is_error, &text);
+        }
+    }
+
+    /// Lists the certificates of one key store, and checks their dates.
+    fn check_keys(&mut self, chains: &[Vec<CertificateInfo>], label: &str, now: i64) {
+        for leaf in chains.iter().filter_map(|chain| chain.first()) {
+            let addresses = leaf.addresses.iter().map(ToString::to_string);
+            let names: Vec<_> = leaf.dns_names.iter().cloned().chain(addresses).collect();
+            let names = names.join(", ");
+            let subject = &leaf.subject;
+            let days = (leaf.not_after - now).max(0) / DAY_SECS;
+            self.lines.push(format!("  {label}{subject}, names [{names}], {days} days left"));
+        }
+
+        let is_valid = |certificate: &CertificateInfo| certificate.is_valid_at(now);
+        let has_valid_key = chains.iter().any(|chain| chain.iter().all(is_valid));
+        for certificate in chains.iter().flatten() {
+            self.check_dates(certificate, now, !has_valid_key);
+        }
+    }
+
+    /// Asks whether a member with the same settings would accept this one, on both sides.
+    fn check_own_trust(&mut self, context: &Context) {
+        let as_server = context.check_own_trust(Side::Server);
+        let Err(cause) = as_server.and(context.check_own_trust(Side::Client)) else { return };
+        let text = format!("a member with this trust store refuses this one: {cause}");
+
+        // A refusal alone is no error: each member may trust only the other members.
+        let settings = context.settings();
+        let dialing = tls_peers::leaves(context, Side::Client);
+        if dialing.iter().any(|leaf| leaf.allows_client) {
+            self.add(false, &text);
+        } else if settings.client_key_store.is_some() {
+            self.add(true, &format!("{text}; issue a certificate with clientAuth for dialing"));
+        } else {
+            let remedy =
+                "name a certificate with clientAuth in ssl.quorum.client.keyStore.location";
+            self.add(true, &format!("{text}; {remedy}"));
         }
     }
 

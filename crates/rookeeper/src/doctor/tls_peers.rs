@@ -5,10 +5,28 @@
 use std::net::IpAddr;
 
 use tls::rustls::version::TLS12;
-use tls::{CertificateInfo, Context, NameCheck, NamePolicy, Purpose, Settings};
+use tls::{CertificateInfo, Context, NameCheck, NamePolicy, Purpose, Side};
 
 /// Whether it is an error, and its text.
 type Finding = (bool, String);
+
+/// The certificates that this server can present on `side`.
+pub(super) fn leaves(context: &Context, side: Side) -> Vec<CertificateInfo> {
+    context.key_chains(side).into_iter().filter_map(|chain| chain.into_iter().next()).collect()
+}
+
+/// The certificates of all trust stores, each once.
+pub(super) fn trusted_certificates(context: &Context) -> Vec<CertificateInfo> {
+    of_both_sides(|side| context.trusted_certificates(side))
+}
+
+fn of_both_sides<T: PartialEq>(of_side: impl Fn(Side) -> Vec<T>) -> Vec<T> {
+    let mut all = of_side(Side::Server);
+    let mut others = of_side(Side::Client);
+    others.retain(|it| !all.contains(it));
+    all.append(&mut others);
+    all
+}
 
 /// `hosts` are those of this member's `server.N` line.
 pub(super) fn predict(
@@ -17,8 +35,7 @@ pub(super) fn predict(
     unchecked: &mut Vec<String>,
 ) -> Vec<Finding> {
     let settings = context.settings();
-    let chains = context.key_chains();
-    let leaves: Vec<_> = chains.iter().filter_map(|chain| chain.first()).collect();
+    let chains = of_both_sides(|side| context.key_chains(side));
     let is_quorum = settings.purpose == Purpose::Quorum;
     let mut findings = Vec::new();
     let mut warnings = Vec::new();
@@ -26,8 +43,8 @@ pub(super) fn predict(
     let is_wildcard = |host: &str| host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
     for host in hosts.iter().filter(|host| !is_wildcard(host)) {
         if is_quorum {
-            findings.extend(check_member(settings, &leaves, host, unchecked));
-        } else if !leaves.iter().any(|leaf| leaf.matches_host(host)) {
+            findings.extend(check_member(context, host, unchecked));
+        } else if !leaves(context, Side::Server).iter().any(|leaf| leaf.matches_host(host)) {
             warnings.push(format!("no certificate names {host}, so peers that check it may fail"));
         }
     }
@@ -44,7 +61,7 @@ pub(super) fn predict(
         warnings.push(format!("TLS 1.2 is off, but {peers} use it by default"));
     }
 
-    let trusted = context.trusted_certificates();
+    let trusted = trusted_certificates(context);
     for ca in trusted.iter().filter(|ca| ca.has_name_constraints) {
         warnings.push(format!(
             "the name constraints of {} have no effect, because it is in the trust store",
@@ -78,12 +95,8 @@ pub(super) fn predict(
 }
 
 /// Runs the checks of the members that dial `host`, and of those that it dials.
-fn check_member(
-    settings: &Settings,
-    leaves: &[&CertificateInfo],
-    host: &str,
-    unchecked: &mut Vec<String>,
-) -> Vec<Finding> {
+fn check_member(context: &Context, host: &str, unchecked: &mut Vec<String>) -> Vec<Finding> {
+    let settings = context.settings();
     if settings.server_names == NamePolicy::Ignore {
         return Vec::new();
     }
@@ -95,9 +108,9 @@ fn check_member(
     let is_source_known = !addresses.iter().any(IpAddr::is_loopback);
 
     let mut findings = Vec::new();
-    for (policy, checks, direction, is_certain) in [
-        (settings.server_names, as_server, "to", true),
-        (settings.client_names, as_client, "from", is_source_known),
+    for (side, policy, checks, direction, is_certain) in [
+        (Side::Server, settings.server_names, as_server, "to", true),
+        (Side::Client, settings.client_names, as_client, "from", is_source_known),
     ] {
         // Without FIPS mode, the result also depends on how the others resolve the host.
         let is_error = policy == NamePolicy::Enforce && is_certain && settings.fips_mode;
@@ -108,6 +121,7 @@ fn check_member(
             NamePolicy::Enforce => "may be refused",
         };
 
+        let leaves = leaves(context, side);
         let results = checks.iter().flat_map(|check| leaves.iter().map(|leaf| check.verify(leaf)));
         let text = match results.reduce(Result::or) {
             Some(Ok(())) => continue,

@@ -102,9 +102,14 @@ impl TlsEndpoint {
         Ok(Arc::new(endpoint))
     }
 
-    /// Seconds until the first chain in use expires; negative once all have expired.
+    /// Seconds until the first chain in use expires; negative once all of a key store have expired.
     pub(crate) fn expiry_seconds(&self) -> i64 {
-        let chains = self.context.key_chains();
+        let sides = self.context.settings().purpose.sides();
+        sides.iter().map(|side| self.expiry_seconds_of(*side)).min().unwrap_or(0)
+    }
+
+    fn expiry_seconds_of(&self, side: tls::Side) -> i64 {
+        let chains = self.context.key_chains(side);
         let now = jiff::Timestamp::now().as_second();
         let left =
             chains.iter().filter_map(|chain| chain.iter().map(|it| it.not_after - now).min());
@@ -112,9 +117,13 @@ impl TlsEndpoint {
     }
 
     fn warn_if_expired(&self) {
-        if let Some(store) = &self.context.settings().key_store
-            && self.expiry_seconds() < 0
-        {
+        let settings = self.context.settings();
+        let sides = settings.purpose.sides().iter();
+        let expired = sides.filter(|side| self.expiry_seconds_of(**side) < 0);
+        let mut stores: Vec<_> = expired.filter_map(|side| settings.key_store_of(*side)).collect();
+        stores.dedup();
+
+        for store in stores {
             tracing::warn!(path = %store.path.display(), "TLS certificate has expired; renew it");
         }
     }

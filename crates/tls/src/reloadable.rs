@@ -1,0 +1,117 @@
+//! The content of a store, and its reload when the file or its password changes.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use aws_lc_rs::digest::{SHA256, digest};
+
+use crate::{Error, Password, Side, StoreFile, store};
+
+type Parse<T> = fn(&[u8], &str) -> Result<T, String>;
+
+/// The stores of one kind for both sides of a handshake, which usually are the same store.
+pub(crate) struct Stores<T> {
+    server: Reloadable<T>,
+    /// `None` if the dialing side uses `server`, so that a shared file is read and reported once.
+    client: Option<Reloadable<T>>,
+}
+
+impl<T: Default> Stores<T> {
+    /// Reads the file of each side.
+    pub(crate) fn load(
+        server: Option<&StoreFile>,
+        client: Option<&StoreFile>,
+        parse: Parse<T>,
+    ) -> Result<Self, Error> {
+        let load = |file: Option<&StoreFile>| Reloadable::load(file.cloned(), parse);
+        Ok(Self {
+            server: load(server)?,
+            client: (client != server).then(|| load(client)).transpose()?,
+        })
+    }
+
+    pub(crate) fn current(&self, side: Side) -> Arc<T> {
+        let own = self.client.as_ref().filter(|_| side == Side::Client);
+        lock(&own.unwrap_or(&self.server).current).clone()
+    }
+
+    /// Returns an outcome for each store that has changed.
+    pub(crate) fn reload(&self) -> impl Iterator<Item = Result<PathBuf, Error>> {
+        [&self.server].into_iter().chain(&self.client).filter_map(Reloadable::reload)
+    }
+}
+
+/// The last good content of a store. It is empty if no file is set.
+struct Reloadable<T> {
+    file: Option<StoreFile>,
+    parse: Parse<T>,
+    current: Mutex<Arc<T>>,
+    /// A hash of what the last attempt read, or why it could not read.
+    last_read: Mutex<Result<Vec<u8>, Error>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl<T: Default> Reloadable<T> {
+    fn load(file: Option<StoreFile>, parse: Parse<T>) -> Result<Self, Error> {
+        let last_read = Mutex::new(Ok(Vec::new()));
+        let store = Self { file, parse, current: Mutex::default(), last_read };
+        store.reload().transpose()?;
+        Ok(store)
+    }
+
+    /// Returns `None` if nothing has changed.
+    fn reload(&self) -> Option<Result<PathBuf, Error>> {
+        let file = self.file.as_ref()?;
+        let mut last_read = lock(&self.last_read);
+
+        let read = read(file);
+        let hash = read.as_ref().map_err(Error::clone).map(|(bytes, password)| {
+            [digest(&SHA256, bytes).as_ref(), digest(&SHA256, password.as_bytes()).as_ref()]
+                .concat()
+        });
+        if *last_read == hash {
+            return None;
+        }
+        *last_read = hash;
+
+        Some(read.and_then(|(bytes, password)| {
+            let parsed = (self.parse)(&bytes, &password).or_else(|problem| {
+                // The exact text comes first, because a store may have been made with it.
+                let bare = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+                match file.password {
+                    Password::File(_) if bare != password => (self.parse)(&bytes, bare),
+                    _ => Err(problem),
+                }
+            });
+
+            let parsed = parsed.map_err(|problem| error(file, "location", &file.path, problem))?;
+            *lock(&self.current) = Arc::new(parsed);
+            Ok(file.path.clone())
+        }))
+    }
+}
+
+/// Returns the content of a store, and its password.
+fn read(file: &StoreFile) -> Result<(Vec<u8>, String), Error> {
+    let read = |name, path: &Path| {
+        store::read_file(path).map_err(|cause| {
+            error(file, name, path, format!("{cause}; check the path and its permissions"))
+        })
+    };
+
+    let password = match &file.password {
+        Password::Text(text) => text.clone(),
+        Password::File(path) => {
+            let text = String::from_utf8_lossy(&read("passwordPath", path)?).into_owned();
+            text.strip_suffix('\n').unwrap_or(&text).to_owned()
+        }
+    };
+    Ok((read("location", &file.path)?, password))
+}
+
+fn error(file: &StoreFile, name: &str, path: &Path, problem: String) -> Error {
+    Error::File { key: format!("{}.{name}", file.key), path: path.into(), problem }
+}
