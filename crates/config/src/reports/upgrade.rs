@@ -2,7 +2,8 @@
 
 use crate::key::{Key, Release, Scope, Support, Upgrade, takes_effect};
 use crate::settings::{Setting, Settings};
-use crate::{Origin, ServerConfig, table, topics::admin};
+use crate::topics::{admin, membership::RECONFIG};
+use crate::{Origin, ServerConfig, table};
 
 /// The text of a change, and the last release without it.
 type Change = (String, Release);
@@ -31,7 +32,17 @@ pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> 
     let note = |((change, release), Setting { origin, key, .. }): (Change, Setting)| {
         format!("{origin}: {key} {change} (if you upgrade from {})", release.describe())
     };
-    properties.chain(in_file).map(note).collect()
+    properties.chain(in_file).chain(dropped_ports(settings, config)).map(note).collect()
+}
+
+/// The second change of `reconfigEnabled`, whose key describes the first.
+fn dropped_ports(settings: &Settings, config: &ServerConfig) -> Option<(Change, Setting)> {
+    let is_used = config.ensemble.is_some() && config.features.reconfig;
+    let setting = settings.in_file(RECONFIG.name).filter(|_| is_used)?;
+
+    let text = "now lets a reconfig to ;;PORT end plaintext at once, even if TLS cannot start; a \
+                client port that a line drops closes with its connections";
+    Some(((text.to_owned(), Release::V0_3_0), setting))
 }
 
 /// True for the files and variables with JVM options that 0.1.0 did not read.
@@ -79,7 +90,6 @@ mod tests {
             "oraclePath=/oracle",
             "admin.serverPort=9090",
             "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
-            "reconfigEnabled=true",
             "multiAddress.enabled=true",
             "rookeeper.memoryLimit=1g",
             "rookeeper.consolePort=8180",
@@ -107,6 +117,18 @@ mod tests {
             let notes = read_member(1, line).upgrade_notes;
             assert!(notes[0].ends_with(&format!("upgrade from {releases})")), "{notes:?}");
         }
+    }
+
+    /// C-256
+    #[test]
+    fn both_changes_of_reconfiguration_are_named() {
+        let notes = read_member(1, "reconfigEnabled=true").upgrade_notes;
+        assert_eq!(notes.len(), 2, "{notes:?}");
+        assert!(notes[0].contains("line 10: reconfigEnabled now takes effect"), "{notes:?}");
+        assert!(notes[1].contains("line 10: reconfigEnabled now lets a reconfig to ;;PORT"));
+        assert!(notes[1].ends_with("upgrade from 0.3.0 or earlier)"), "{notes:?}");
+
+        assert_eq!(read_member(1, "reconfigEnabled=false").upgrade_notes, [""; 0]);
     }
 
     #[test]

@@ -22,6 +22,12 @@ impl ServerCore {
         }
     }
 
+    /// True while this member leads, or waits for its learners as the elected leader.
+    #[must_use]
+    pub fn is_elected(&self) -> bool {
+        self.replication.member().is_some_and(|member| member.peer.is_elected())
+    }
+
     /// The unanswered requests, and the bytes of those and of the unapplied transactions.
     #[must_use]
     pub fn load(&self) -> Load {

@@ -219,13 +219,16 @@ fn parse(text: &str) -> Vec<Member> {
 /// Guesses a member's client address from another member, which was reached on `client_port`.
 ///
 /// Members on different hosts usually share a client port. Members on one host usually number
-/// their client ports as they number their quorum ports.
+/// their client ports as they number their quorum ports, or else their election ports.
 pub fn guess_client(member: &Member, known: &Member, client_port: u16) -> Option<Server> {
     let peer = member.peer_addresses.first()?;
     let known = known.peer_addresses.first()?;
     let mut port = i32::from(client_port);
     if peer.host == known.host {
-        port += i32::from(peer.quorum_port) - i32::from(known.quorum_port);
+        port += match i32::from(peer.quorum_port) - i32::from(known.quorum_port) {
+            0 => i32::from(peer.election_port) - i32::from(known.election_port),
+            distance => distance,
+        };
     }
     Some(Server { host: peer.host.clone(), port: u16::try_from(port).ok()? })
 }
@@ -251,5 +254,8 @@ mod tests {
         let members = parse("server.1=a:2888:3888\nserver.2=a:2890:3890\nserver.3=b:2999:3999");
         let guess = |n: usize| guess_client(&members[n], &members[0], 2181).unwrap().to_string();
         assert_eq!([guess(1), guess(2)], ["a:2183", "b:2181"]);
+
+        let sharing = parse("server.1=a:2888:3888\nserver.2=a:2888:3889");
+        assert_eq!(guess_client(&sharing[1], &sharing[0], 2181).unwrap().to_string(), "a:2182");
     }
 }

@@ -285,7 +285,7 @@ impl StatusCollector {
         let tls = &self.services.tls;
         GaugeValues {
             quorum_cert_expiry_seconds: tls.peers.endpoint.as_ref().map(|it| it.expiry_seconds()),
-            client_port_cert_expiry_seconds: tls.client.as_ref().map(|it| it.expiry_seconds()),
+            client_port_cert_expiry_seconds: tls.client.get().map(|it| it.expiry_seconds()),
             ..GaugeValues::default()
         }
     }

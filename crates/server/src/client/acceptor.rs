@@ -19,6 +19,7 @@ use tree::ConnId;
 
 use crate::client::connection::{Connection, ConnectionContext, WorkerContext};
 use crate::client::large_lists::LargeListLog;
+use crate::client::port_state::PortState;
 use crate::client::secure::SecurePort;
 use crate::client::startup_port::Waiting;
 use crate::config::Listen;
@@ -54,6 +55,7 @@ pub(crate) struct Accepted {
     pub(super) socket: TcpStream,
     pub(super) peer: SocketAddr,
     pub(super) permit: ConnectionPermit,
+    pub(super) port: Arc<PortState>,
     pub(super) secure: Option<Arc<SecurePort>>,
     /// The user's name, if the socket is that of a local operator.
     pub(super) operator: Option<String>,
@@ -145,6 +147,7 @@ impl Drop for ConnectionPermit {
 /// Admits the connections that waited during startup, then accepts new ones until shutdown.
 pub(crate) async fn accept(
     ClientPort { listener, waiting, secure }: ClientPort,
+    port: Arc<PortState>,
     limiter: Arc<ConnectionLimiter>,
     context: Arc<ConnectionContext>,
     workers: Vec<mpsc::Sender<Accepted>>,
@@ -179,7 +182,9 @@ pub(crate) async fn accept(
         let (Ok(socket), Some(worker)) = (socket.into_std(), workers.next()) else { continue };
 
         let peer = SocketAddr::new(permit.ip, peer.port());
-        let accepted = Accepted { socket, peer, permit, secure: secure.clone(), operator: None };
+        let port = port.clone();
+        let secure = secure.clone();
+        let accepted = Accepted { socket, peer, permit, port, secure, operator: None };
         if worker.send(accepted).await.is_err() {
             return;
         }
@@ -249,32 +254,37 @@ pub(crate) async fn serve_clients(
     let handshake_timeout = Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into());
     let services = context.services.clone();
     let metrics = context.driver.metrics.clone();
-    let start = Rc::new(move |transport, peer, permit, operator| {
+    let start = Rc::new(move |transport, peer, permit, port, operator| {
         let conn = ConnId(ids.0.fetch_add(1, Ordering::Relaxed));
         let connection = init_connection(&context, conn, transport, peer, operator, &buffers);
-        if let Some(connection) = connection {
-            let task = serve(Box::new(connection), worker.clone(), handshake_timeout, permit);
+        if let Some((connection, client)) = connection {
+            let admission = Admission { permit, port, client };
+            let task = serve(Box::new(connection), worker.clone(), handshake_timeout, admission);
             tokio::task::spawn_local(task);
         }
     });
 
-    while let Some(Accepted { socket, peer, permit, secure, operator }) = incoming.recv().await {
+    while let Some(accepted) = incoming.recv().await {
+        let Accepted { socket, peer, permit, port, secure, operator } = accepted;
         let socket = match operator {
             Some(_) => tokio::net::TcpStream::from_std(socket),
             None => socket::for_client(socket, listen.tcp_keep_alive),
         };
 
         match (socket, secure) {
-            (Ok(socket), None) => start(Transport::Plain(socket), peer, permit, operator),
-            (Ok(socket), Some(port)) => {
+            (Ok(socket), None) => start(Transport::Plain(socket), peer, permit, port, operator),
+            (Ok(socket), Some(secure)) => {
                 // A task of its own, so that the connection's task keeps no space for a handshake.
                 let start = start.clone();
                 let services = services.clone();
                 let metrics = metrics.clone();
                 tokio::task::spawn_local(async move {
-                    if let Some(transport) = port.establish(socket, peer, &services, &metrics).await
-                    {
-                        start(transport, peer, permit, None);
+                    let established = tokio::select! {
+                        established = secure.establish(socket, peer, &services, &metrics) => established,
+                        () = port.wait_until_dropped() => None,
+                    };
+                    if let Some(transport) = established {
+                        start(transport, peer, permit, port, None);
                     }
                 });
             }
@@ -308,12 +318,12 @@ fn init_connection(
     peer: SocketAddr,
     operator: Option<String>,
     buffers: &BufferPool,
-) -> Option<Connection> {
+) -> Option<(Connection, Arc<ConnectionHandle>)> {
     let transport = Arc::new(transport);
     let driver = &context.driver;
 
     let tls = &context.services.tls;
-    if tls.client.is_some() && transport.tls().is_none() && operator.is_none() {
+    if tls.client.get().is_some() && transport.tls().is_none() && operator.is_none() {
         let is_local = peer.ip().is_loopback();
         let count = if is_local { &tls.plain_local } else { &tls.plain_remote };
         count.fetch_add(1, Ordering::Relaxed);
@@ -326,8 +336,8 @@ fn init_connection(
     }
 
     let state = new_state(context, conn, peer);
-    let client = ConnectionHandle::new(state, peer, outbox, driver.clock);
-    let mut connection = Connection::new(context.clone(), Arc::new(client), transport);
+    let client = Arc::new(ConnectionHandle::new(state, peer, outbox, driver.clock));
+    let mut connection = Connection::new(context.clone(), client.clone(), transport);
 
     if let Some(user) = operator {
         connection.protocol.authenticate_operator(user);
@@ -341,7 +351,7 @@ fn init_connection(
         return None;
     }
 
-    Some(connection)
+    Some((connection, client))
 }
 
 /// The state that a connection shares with the core, with the server's hooks for large replies.
@@ -362,20 +372,38 @@ fn new_state(context: &Arc<ConnectionContext>, conn: ConnId, peer: SocketAddr) -
     state
 }
 
+/// Ties a connection to the limits, and to the port that has accepted it.
+struct Admission {
+    permit: ConnectionPermit,
+    port: Arc<PortState>,
+    client: Arc<ConnectionHandle>,
+}
+
 /// The connection is boxed, because a future stores its arguments twice.
 async fn serve(
     mut connection: Box<Connection>,
     worker: Rc<RefCell<WorkerContext>>,
     handshake_timeout: Duration,
-    permit: ConnectionPermit,
+    admission: Admission,
 ) {
     let driver = connection.context.driver.clone();
 
     // The timer is dropped after the handshake, so that idle connections hold none.
     let mut handshake_timer = Some(Box::pin(tokio::time::sleep(handshake_timeout)));
     poll_fn(|cx| {
+        let was_dropped = admission.port.is_dropped();
+        if was_dropped {
+            admission.client.outbox.lock().close();
+        }
+
         let mut worker = worker.borrow_mut();
         let ended = connection.poll(cx, &mut worker);
+
+        // A drop just before the poll has registered the waker would have woken no task.
+        if !was_dropped && admission.port.is_dropped() {
+            cx.waker().wake_by_ref();
+        }
+
         if ended.is_ready() || !connection.protocol.is_awaiting_handshake() {
             handshake_timer = None;
             return ended;
@@ -395,5 +423,5 @@ async fn serve(
     // The core must see the connection's requests before its disconnect.
     worker.borrow_mut().flush(&driver);
     drop(connection);
-    drop(permit);
+    drop(admission.permit);
 }

@@ -5,6 +5,7 @@
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use platform::host::name_of_user;
@@ -67,7 +68,8 @@ pub(crate) async fn accept(
         };
 
         let operator = Some(look_up_user(peer.uid).await);
-        let accepted = Accepted { socket, peer: ADDRESS, permit, secure: None, operator };
+        let port = Arc::default();
+        let accepted = Accepted { socket, peer: ADDRESS, permit, port, secure: None, operator };
         if worker.send(accepted).await.is_err() {
             return;
         }

@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::config::{ClientTls, Listen};
 use crate::memory::MemoryBudget;
 use crate::metrics::{Counter, Metrics, Refusal};
 use crate::net::services::Services;
@@ -20,7 +21,7 @@ use crate::net::transport::Transport;
 const WAITING_BYTES: usize = 2 << 10;
 
 /// The number of connections that may wait for their handshakes.
-pub(crate) fn waiting_max() -> u64 {
+fn waiting_max() -> u64 {
     (MemoryBudget::WAITING_HANDSHAKES.bytes() / WAITING_BYTES) as u64
 }
 
@@ -48,6 +49,18 @@ impl Drop for InProgress<'_> {
 }
 
 impl SecurePort {
+    /// The settings of a port that serves only TLS. Its clones share the limit on handshakes.
+    pub(crate) fn new(endpoint: Arc<TlsEndpoint>, tls: &ClientTls, listen: &Listen) -> SecurePort {
+        let waiting = if tls.is_handshake_limit_set { 0 } else { waiting_max() };
+        SecurePort {
+            endpoint,
+            is_unified: false,
+            handshakes: Arc::new(Semaphore::new(tls.handshakes_max as usize)),
+            pending_max: u64::from(tls.handshakes_max) + waiting,
+            timeout: Duration::from_millis(listen.sessionless_cnxn_timeout_ms.into()),
+        }
+    }
+
     /// Waits behind `pending` other handshakes, unless they are too many.
     async fn acquire_permit(&self, pending: u64) -> Option<SemaphorePermit<'_>> {
         if pending >= self.pending_max {

@@ -35,6 +35,8 @@ pub(crate) struct PeerLinks {
     view: watch::Sender<MembershipView>,
     /// The leader, while this server follows it.
     pub(crate) followed: watch::Sender<Option<ServerId>>,
+    /// True while this server is the elected leader, as of the last turn.
+    pub(crate) elected: watch::Sender<bool>,
     /// The vote to send to each member. A newer vote replaces an unsent one.
     votes: Mutex<BTreeMap<ServerId, watch::Sender<Option<Notification>>>>,
     jobs: JobQueue,
@@ -62,6 +64,7 @@ impl PeerLinks {
             left: Condvar::new(),
             view,
             followed: watch::Sender::new(None),
+            elected: watch::Sender::new(false),
             votes: Mutex::default(),
             jobs,
             transfer: Arc::default(),
@@ -73,6 +76,13 @@ impl PeerLinks {
     /// The current membership.
     pub(crate) fn view(&self) -> MembershipView {
         self.view.borrow().clone()
+    }
+
+    /// Publishes whether this server is the elected leader. Only a change wakes the tasks.
+    pub(crate) fn set_elected(&self, is_elected: bool) {
+        if *self.elected.borrow() != is_elected {
+            self.elected.send_replace(is_elected);
+        }
     }
 
     /// Returns the votes for a server, beginning with one that no task has sent yet.

@@ -3,8 +3,10 @@
 use base::ServerId;
 use node::zab::{MemberAddress, Membership, QuorumConfig};
 
+use crate::config::Ensemble;
+
 /// A copy of the core's membership, with this server's own addresses.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct MembershipView {
     pub(crate) membership: Membership,
     /// From the last committed configuration that listed this server, or else from the start.
@@ -12,6 +14,11 @@ pub(crate) struct MembershipView {
 }
 
 impl MembershipView {
+    /// The membership that the files have at the start.
+    pub(crate) fn at_start(ensemble: &Ensemble) -> MembershipView {
+        MembershipView { membership: ensemble.membership.clone(), own: ensemble.address.clone() }
+    }
+
     /// The committed configuration, then the pending one.
     pub(crate) fn configs(&self) -> impl Iterator<Item = &QuorumConfig> {
         std::iter::once(&*self.membership.committed).chain(self.membership.pending.as_deref())

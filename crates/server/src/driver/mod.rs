@@ -338,6 +338,9 @@ impl Driver {
         count_pending_changes(recorder, before, prepared, engine.core.pending_changes());
 
         engine.update_backpressure(&self.inbox, shell);
+        if let Some(links) = &self.links {
+            links.set_elected(engine.core.is_elected());
+        }
         self.ticks.set_timeout(engine.core.poll_timeout().unwrap_or(i64::MAX));
     }
 }

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use base::ServerId;
 use node::zab::MemberAddress;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -14,18 +15,27 @@ use super::listeners::{Acceptors, Binding, ListenerSet, PortKind};
 use super::ports::CLIENT_BACKLOG;
 use crate::client::acceptor::{Accepted, ClientPort, ConnectionLimiter, accept};
 use crate::client::connection::ConnectionContext;
+use crate::client::port_state::PortState;
 use crate::client::secure::SecurePort;
 use crate::client::startup_port::Waiting;
-use crate::config::Listen;
+use crate::config::{ClientTls, Listen};
+use crate::driver::links::PeerLinks;
+use crate::driver::membership::MembershipView;
 use crate::net::listen_address::ListenAddress;
-use crate::quorum::{PEER_BACKLOG, PeerAcceptors, Ports, QuorumTasks, peer_addresses};
+use crate::net::tls::TlsEndpoint;
+use crate::quorum::{
+    PEER_BACKLOG, PeerAcceptors, Ports, QuorumTasks, find_shared_addresses, peer_addresses,
+};
 use crate::runtime::{Stage, closing};
 
 /// What the acceptor of a client port needs.
+#[derive(Clone)]
 pub(super) struct ClientAcceptors {
     pub(super) listen: Listen,
     /// `client.portUnification`.
     pub(super) is_unified: bool,
+    /// The settings for a secure port that a reconfiguration may add, or why there are none.
+    pub(super) standby_tls: Option<Result<ClientTls, String>>,
     pub(super) limiter: Arc<ConnectionLimiter>,
     pub(super) context: Arc<ConnectionContext>,
     pub(super) workers: Vec<mpsc::Sender<Accepted>>,
@@ -33,16 +43,46 @@ pub(super) struct ClientAcceptors {
 }
 
 impl ClientAcceptors {
-    fn spawn(&self, port: ClientPort) -> JoinHandle<()> {
+    fn spawn(&self, port: ClientPort, state: Arc<PortState>) -> JoinHandle<()> {
         let limiter = self.limiter.clone();
         let context = self.context.clone();
-        spawn_local(accept(port, limiter, context, self.workers.clone(), self.stage.clone()))
+        spawn_local(accept(port, state, limiter, context, self.workers.clone(), self.stage.clone()))
+    }
+
+    /// Loads the stores on a server that has started without TLS for clients. Completes only once
+    /// they are usable, and logs why they are not.
+    async fn start_tls(&self) -> Arc<SecurePort> {
+        let tls = match &self.standby_tls {
+            Some(Ok(tls)) => tls,
+            standby => {
+                let error = standby.as_ref().and_then(|it| it.as_ref().err());
+                tracing::error!(
+                    error,
+                    "cannot open the secure client port of this server's line; correct the ssl.* \
+                     settings, and restart the server"
+                );
+                return std::future::pending().await;
+            }
+        };
+
+        let report = |error: &str| {
+            tracing::error!(
+                error,
+                "cannot open the secure client port of this server's line; retrying until the \
+                 store is usable"
+            );
+        };
+        let loaded = TlsEndpoint::load_once_usable(&tls.settings, report).await;
+
+        let endpoint = self.context.services.tls.client.get_or_init(|| loaded).clone();
+        spawn_local(endpoint.clone().reload_forever());
+        Arc::new(SecurePort::new(endpoint, tls, &self.listen))
     }
 
     /// Serves all ports until the server closes. The plain client port, if any, is first in `ports`.
     pub(super) async fn run(self, ports: Vec<ClientPort>, member: Option<QuorumTasks>) {
         let Some(tasks) = member else {
-            return ports.into_iter().for_each(|port| drop(self.spawn(port)));
+            return ports.into_iter().for_each(|port| drop(self.spawn(port, Arc::default())));
         };
 
         let mut stage = self.stage.clone();
@@ -54,18 +94,19 @@ impl ClientAcceptors {
 
     async fn run_member(self, tasks: QuorumTasks, mut ports: Vec<ClientPort>) {
         let driver = self.context.driver.clone();
+        let Some(links) = &driver.links else { return };
         let limits = self.context.settings.limits;
         let tls = self.context.services.tls.peers.clone();
         let stage = self.stage.clone();
-        let (peers, Ports { election, quorum }) = tasks.spawn(driver, tls, limits, stage);
-        let mut view = peers.view();
-        let is_everywhere = peers.listens_everywhere;
+        let (peers, Ports { election, quorum }) = tasks.spawn(driver.clone(), tls, limits, stage);
 
         let secure = ports.iter().find_map(|port| port.secure.clone());
         let waiting = ports.iter_mut().flat_map(|port| mem::take(&mut port.waiting)).collect();
-        let has_tls = secure.is_some();
-        let mut clients = initial_bindings(&self.listen);
-        let mut set = ListenerSet::new(MemberAcceptors { clients: self, secure, waiting, peers });
+        let clients = initial_bindings(&self.listen);
+        let acceptors =
+            MemberAcceptors { clients: self, secure, waiting, peers, states: Vec::new() };
+
+        let mut set = ListenerSet::new(acceptors);
         for (kind, listeners) in [(PortKind::Election, election), (PortKind::Quorum, quorum)] {
             listeners.into_iter().for_each(|(address, it)| set.add((kind, address), it));
         }
@@ -73,31 +114,97 @@ impl ClientAcceptors {
             set.add(binding.clone(), port.listener);
         }
 
-        let mut previous = view.borrow().own.clone();
-        loop {
-            let own = view.borrow_and_update().own.clone();
-            let [election, quorum] = peer_addresses(&own, is_everywhere);
-            let election = election.into_iter().map(|it| (PortKind::Election, it));
-            let quorum = quorum.into_iter().map(|it| (PortKind::Quorum, it));
-            let mut wanted: Vec<Binding> = election.chain(quorum).collect();
+        MemberPorts { set, clients, shared: Vec::new() }.follow_membership(links).await;
+    }
+}
 
-            follow_line(&mut clients, &previous, &own);
-            previous.clone_from(&own);
-            // The secure port is never opened without TLS.
-            wanted.extend(clients.iter().filter(|it| has_tls || it.0 == PortKind::Client).cloned());
-            if let Some(new) = own.secure_client.as_ref().filter(|_| !has_tls) {
-                tracing::warn!(
-                    port = new.port,
-                    "this server's line has a secure client port, but the server started without \
-                     TLS for clients; it serves only plaintext until it is restarted"
-                );
+/// Decides which addresses a member listens on.
+struct MemberPorts {
+    set: ListenerSet<MemberAcceptors>,
+    /// The client ports, from this server's line and from `zoo.cfg`.
+    clients: Vec<Binding>,
+    /// The quorum addresses that another member has too.
+    shared: Vec<ListenAddress>,
+}
+
+impl MemberPorts {
+    async fn follow_membership(mut self, links: &PeerLinks) {
+        let mut views = self.set.acceptors.peers.view();
+        let mut elected = links.elected.subscribe();
+        let mut view = views.borrow_and_update().clone();
+        self.update_shared(links.me, &view).await;
+
+        loop {
+            let is_elected = *elected.borrow_and_update();
+            let wanted = self.wanted(&view.own, is_elected);
+            self.hold_shared_port(is_elected, &wanted).await;
+
+            let has_shared = !self.shared.is_empty();
+            let is_secure = self.clients.iter().any(|it| it.0 == PortKind::SecureClient);
+            let needs_tls = is_secure && self.set.acceptors.secure.is_none();
+            let clients = self.set.acceptors.clients.clone();
+            let changed = async {
+                tokio::select! {
+                    Ok(()) = views.changed() => None,
+                    Ok(()) = elected.changed(), if has_shared => None,
+                    port = clients.start_tls(), if needs_tls => Some(port),
+                    else => std::future::pending().await,
+                }
+            };
+            if let Some(port) = self.set.keep_until(&wanted, changed).await {
+                self.set.acceptors.secure = Some(port);
             }
 
-            let changed = async { view.wait_for(|view| view.own != own).await.is_ok() };
-            if !set.keep_until(&wanted, changed).await {
-                return;
+            let new = views.borrow_and_update().clone();
+            if new != view {
+                follow_line(&mut self.clients, &view.own, &new.own);
+                self.update_shared(links.me, &new).await;
+                view = new;
             }
         }
+    }
+
+    async fn update_shared(&mut self, me: ServerId, view: &MembershipView) {
+        let is_everywhere = self.set.acceptors.peers.listens_everywhere;
+        let shared = find_shared_addresses(me, view, is_everywhere).await;
+        for address in shared.iter().filter(|it| !self.shared.contains(it)) {
+            tracing::info!(
+                %address,
+                "another member has this quorum address too; it is open only while this server leads"
+            );
+        }
+
+        // An address that this server has left is still the other member's, so it must not stay
+        // open until the new one is bound.
+        let [_, own] = peer_addresses(&view.own, is_everywhere);
+        if self.shared.iter().any(|address| !own.contains(address)) {
+            let own = Vec::from_iter(own.into_iter().map(|it| (PortKind::Quorum, it)));
+            self.set.close_unwanted(PortKind::Quorum, &own).await;
+        }
+        self.shared = shared;
+    }
+
+    fn wanted(&self, own: &MemberAddress, is_elected: bool) -> Vec<Binding> {
+        let acceptors = &self.set.acceptors;
+        let [election, mut quorum] = peer_addresses(own, acceptors.peers.listens_everywhere);
+        quorum.retain(|address| is_elected || !self.shared.contains(address));
+
+        // The secure port is never opened without TLS.
+        let has_tls = acceptors.secure.is_some();
+        let clients = self.clients.iter().filter(|it| has_tls || it.0 == PortKind::Client);
+
+        let election = election.into_iter().map(|it| (PortKind::Election, it));
+        let quorum = quorum.into_iter().map(|it| (PortKind::Quorum, it));
+        election.chain(quorum).chain(clients.cloned()).collect()
+    }
+
+    /// Releases the shared quorum addresses for the next leader, unless that is this server.
+    async fn hold_shared_port(&mut self, is_elected: bool, wanted: &[Binding]) {
+        let has_shared = !self.shared.is_empty();
+        if has_shared && !is_elected {
+            self.set.close_unwanted(PortKind::Quorum, wanted).await;
+        }
+        self.set.acceptors.peers.set_holds_shared_port(has_shared && is_elected);
     }
 }
 
@@ -125,19 +232,40 @@ fn follow_line(clients: &mut Vec<Binding>, old: &MemberAddress, new: &MemberAddr
             clients.extend(new.map(|it| (kind, ListenAddress::new(&it.host, it.port))));
         }
     }
+
+    let is_tls_only = new.client.is_none() && old != new;
+    if let Some((_, address)) = clients.iter().find(|it| is_tls_only && it.0 == PortKind::Client) {
+        tracing::warn!(
+            %address,
+            "plaintext is still served, because zoo.cfg has clientPort; remove it, and restart the \
+             server"
+        );
+    }
 }
 
 /// The acceptors of the ports in a `server.N` line.
 struct MemberAcceptors {
     clients: ClientAcceptors,
-    /// The TLS settings of either client port, if one served TLS at the start.
+    /// The TLS settings of either client port, once the stores are loaded.
     secure: Option<Arc<SecurePort>>,
     /// The connections that arrived during startup, for the first acceptor.
     waiting: Vec<Waiting>,
     peers: PeerAcceptors,
+    /// The state of each client port that has been opened, until it is dropped.
+    states: Vec<(PortKind, Arc<PortState>)>,
 }
 
 impl MemberAcceptors {
+    fn port_state(&mut self, kind: PortKind) -> Arc<PortState> {
+        if let Some((_, state)) = self.states.iter().find(|it| it.0 == kind) {
+            return state.clone();
+        }
+
+        let state = Arc::<PortState>::default();
+        self.states.push((kind, state.clone()));
+        state
+    }
+
     /// Sets the number of a client port in `conf`.
     fn show_port(&self, kind: PortKind, port: i32) {
         let status = &self.clients.context.status;
@@ -173,12 +301,20 @@ impl Acceptors for MemberAcceptors {
                     self.secure.as_deref().filter(|_| self.clients.is_unified || !is_unified);
                 let secure = secure.map(|it| Arc::new(SecurePort { is_unified, ..it.clone() }));
                 let waiting = mem::take(&mut self.waiting);
-                self.clients.spawn(ClientPort { listener, waiting, secure })
+                let state = self.port_state(kind);
+                self.clients.spawn(ClientPort { listener, waiting, secure }, state)
             }
         }
     }
 
     fn handle_closed(&self, kind: PortKind) {
         self.show_port(kind, -1);
+    }
+
+    fn handle_dropped(&mut self, kind: PortKind) {
+        for (_, state) in self.states.extract_if(.., |it| it.0 == kind) {
+            tracing::info!(port = kind.name(), "closing the connections of a dropped port");
+            state.close_connections(&self.clients.context.driver);
+        }
     }
 }

@@ -69,6 +69,7 @@ pub(super) fn io_threads(
         let ids = ids.clone();
         let listen = config.listen.clone();
         let connection_context = connection_context.clone();
+        let standby_tls = config.tls.standby.clone();
         let limiter = limiter.clone();
         let mut stage = stage.clone();
         let listeners = first.take();
@@ -93,8 +94,15 @@ pub(super) fn io_threads(
 
                 let context = connection_context.clone();
                 let stage = stage.clone();
-                let acceptors =
-                    ClientAcceptors { listen, is_unified, limiter, context, workers, stage };
+                let acceptors = ClientAcceptors {
+                    listen,
+                    is_unified,
+                    standby_tls,
+                    limiter,
+                    context,
+                    workers,
+                    stage,
+                };
                 local.spawn_local(acceptors.run(ports, members));
             }
 

@@ -4,7 +4,8 @@
 //! - An address that is already bound is not bound again.
 //! - An obsolete listener stays until its port has one of the new addresses, unless it is in the
 //!   way of one (C-098).
-//! - Connections that were accepted are not affected.
+//! - The plain client port closes as soon as it is not wanted, whatever becomes of the secure one.
+//! - Connections outlive a move of their port. They end only with a port that is dropped.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -30,12 +31,11 @@ pub(super) enum PortKind {
 }
 
 impl PortKind {
-    /// The port whose wanted addresses replace this port's. A client port that is no longer wanted
-    /// gives way to the other one.
+    /// The port whose wanted addresses replace this port's. A secure client port that is no longer
+    /// wanted gives way to the plain one.
     fn successor(self, wanted: &[Binding]) -> PortKind {
         let is_wanted = wanted.iter().any(|(kind, _)| *kind == self);
         match self {
-            PortKind::Client if !is_wanted => PortKind::SecureClient,
             PortKind::SecureClient if !is_wanted => PortKind::Client,
             PortKind::Election | PortKind::Quorum | PortKind::Client | PortKind::SecureClient => {
                 self
@@ -43,7 +43,7 @@ impl PortKind {
         }
     }
 
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             PortKind::Election => "election",
             PortKind::Quorum => "quorum",
@@ -65,6 +65,9 @@ pub(super) trait Acceptors {
 
     /// Reports that the last listener of a port is closed.
     fn handle_closed(&self, _kind: PortKind) {}
+
+    /// Reports that a port has no listener, and is not wanted. This may repeat.
+    fn handle_dropped(&mut self, _kind: PortKind) {}
 }
 
 struct Listener {
@@ -75,7 +78,7 @@ struct Listener {
 
 /// The open listeners. One set has all ports, because they may exchange their numbers.
 pub(super) struct ListenerSet<A> {
-    acceptors: A,
+    pub(super) acceptors: A,
     open: Vec<Listener>,
 }
 
@@ -92,8 +95,13 @@ impl<A: Acceptors> ListenerSet<A> {
         self.open.push(Listener { binding, local, task });
     }
 
-    /// Moves to the wanted addresses, and retries with a backoff until all are bound. A port
-    /// without a successor stays as it is. Once `changed` completes, returns its result.
+    /// Closes the listeners of a port that are not wanted, without waiting for a successor.
+    pub(super) async fn close_unwanted(&mut self, kind: PortKind, wanted: &[Binding]) {
+        let is_unwanted = |it: &Listener| it.binding.0 == kind && !wanted.contains(&it.binding);
+        self.close_former(is_unwanted).await;
+    }
+
+    /// Moves to the wanted addresses, and retries with a backoff until all are bound. Once `changed` completes, returns its result.
     pub(super) async fn keep_until<T>(
         &mut self,
         wanted: &[Binding],
@@ -104,6 +112,10 @@ impl<A: Acceptors> ListenerSet<A> {
         let mut logged = Vec::new();
         loop {
             let failures = self.reconcile(wanted).await;
+            let has_failed = !failures.is_empty();
+
+            // The first attempt may come just before another member releases the address.
+            let failures = if backoff == BACKOFF_MIN { Vec::new() } else { failures };
             for ((kind, address), error) in failures.iter().filter(|it| !logged.contains(*it)) {
                 let port = kind.name();
                 tracing::error!(
@@ -114,7 +126,7 @@ impl<A: Acceptors> ListenerSet<A> {
 
             tokio::select! {
                 result = &mut changed => return result,
-                () = sleep(backoff), if !failures.is_empty() => {}
+                () = sleep(backoff), if has_failed => {}
             }
             logged = failures;
             backoff = (2 * backoff).min(BACKOFF_MAX);
@@ -123,6 +135,12 @@ impl<A: Acceptors> ListenerSet<A> {
 
     /// Returns the addresses that could not be bound, with their errors.
     async fn reconcile(&mut self, wanted: &[Binding]) -> Vec<(Binding, String)> {
+        // Plaintext ends first, so that it does not depend on any other bind (C-256).
+        if wanted.iter().all(|(kind, _)| *kind != PortKind::Client) {
+            self.close_unwanted(PortKind::Client, wanted).await;
+            self.acceptors.handle_dropped(PortKind::Client);
+        }
+
         let mut failures = Vec::new();
         for binding in wanted {
             if !self.is_open(binding)
@@ -136,11 +154,20 @@ impl<A: Acceptors> ListenerSet<A> {
         let is_replaced = |it: &Listener| {
             moved.contains(&it.binding.0.successor(wanted)) && is_obsolete(it, wanted)
         };
-        for ((kind, address), _) in self.close(is_replaced).await {
-            tracing::info!(port = kind.name(), %address, "closed a former address of this server");
+        self.close_former(is_replaced).await;
+
+        let mut kinds = wanted.iter().chain(self.open.iter().map(|it| &it.binding)).map(|it| it.0);
+        if !kinds.any(|kind| kind == PortKind::SecureClient) {
+            self.acceptors.handle_dropped(PortKind::SecureClient);
         }
 
         failures
+    }
+
+    async fn close_former(&mut self, select: impl Fn(&Listener) -> bool) {
+        for ((kind, address), _) in self.close(select).await {
+            tracing::info!(port = kind.name(), %address, "closed a former address of this server");
+        }
     }
 
     fn is_open(&self, binding: &Binding) -> bool {
@@ -207,7 +234,7 @@ fn is_obsolete(listener: &Listener, wanted: &[Binding]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::PortKind::{Client, Election, Quorum};
+    use super::PortKind::{Client, Election, Quorum, SecureClient};
     use super::*;
 
     /// Counts the listeners that it was given.
@@ -276,12 +303,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_port_closes_only_in_favor_of_the_other() {
-        let (mut set, ports) = open(&[Client, PortKind::SecureClient]).await;
+    async fn only_the_secure_client_port_waits_for_its_successor() {
+        let (mut set, ports) = open(&[Client, SecureClient]).await;
         assert_eq!(set.reconcile(&[]).await, []);
-        assert_eq!(set.open.len(), 2);
+        assert_eq!(bindings(&set), [at(SecureClient, "127.0.0.1", ports[1])]);
 
-        let wanted = [at(PortKind::SecureClient, "127.0.0.1", ports[1])];
+        let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let wanted = [at(Client, "127.0.0.1", taken.local_addr().unwrap().port())];
+        assert_eq!(set.reconcile(&wanted).await.len(), 1);
+        assert_eq!(bindings(&set), [at(SecureClient, "127.0.0.1", ports[1])]);
+
+        drop(taken);
         assert_eq!(set.reconcile(&wanted).await, []);
         assert_eq!(bindings(&set), wanted);
     }

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::client::acceptor::ClientPort;
-use crate::client::secure::{SecurePort, waiting_max};
+use crate::client::secure::SecurePort;
 use crate::client::startup_port::{StartupPort, Waiting};
 use crate::config::{SecureAddress, ServerConfig};
 use crate::lifecycle::ServerError;
@@ -48,16 +47,11 @@ pub(super) async fn bind_ports_during<T>(
     let peer_ports = serve_during(startup, plain.as_ref(), &mut waiting, bind).await?;
     let secure = if is_member { bind_secure_port(config)? } else { secure };
 
-    let handshakes_max = config.tls.client.as_ref().map_or(0, |it| it.handshakes_max);
-    let handshakes = Arc::new(Semaphore::new(handshakes_max as usize));
+    let client_tls = config.tls.client.as_ref().zip(tls.client.get());
+    let port = client_tls.map(|(it, tls)| SecurePort::new(tls.clone(), it, &config.listen));
     let settings = |is_unified: bool| {
-        let (client, endpoint) = config.tls.client.as_ref().zip(tls.client.clone())?;
-        let timeout = Duration::from_millis(config.listen.sessionless_cnxn_timeout_ms.into());
-        let waiting = if client.is_handshake_limit_set { 0 } else { waiting_max() };
-        let handshakes = handshakes.clone();
-        let pending_max = u64::from(handshakes_max) + waiting;
-        let port = SecurePort { endpoint, is_unified, handshakes, pending_max, timeout };
-        (client.is_unified || !is_unified).then(|| Arc::new(port))
+        let (client, port) = config.tls.client.as_ref().zip(port.clone())?;
+        (client.is_unified || !is_unified).then(|| Arc::new(SecurePort { is_unified, ..port }))
     };
 
     let plain = plain.map(|listener| ClientPort { listener, waiting, secure: settings(true) });

@@ -35,12 +35,23 @@ pub(super) fn schemes(config: &ServerConfig) -> Authenticator {
     Authenticator {
         digest: access.digest_provider_enabled.then_some(digest),
         sasl: access.sasl.scheme.clone(),
-        x509: config
-            .tls
-            .has_x509_scheme
-            .then(|| X509Scheme { super_user: config.tls.x509_super_user.clone() }),
+        x509: config.tls.has_x509_scheme.then(|| x509_scheme(config)),
         sasl_super_users: access.sasl.super_users.clone(),
     }
+}
+
+fn x509_scheme(config: &ServerConfig) -> X509Scheme {
+    X509Scheme { super_user: config.tls.x509_super_user.clone() }
+}
+
+/// The schemes of the client ports. They are fixed at the start, so they include `x509` if a
+/// reconfiguration can open a secure port (C-257).
+fn client_schemes(config: &ServerConfig) -> Authenticator {
+    let mut schemes = schemes(config);
+    if matches!(config.tls.standby, Some(Ok(_))) {
+        schemes.x509 = Some(x509_scheme(config));
+    }
+    schemes
 }
 
 fn core_settings(config: &ServerConfig) -> Settings {
@@ -61,7 +72,7 @@ fn core_settings(config: &ServerConfig) -> Settings {
             timeout_ms_max: clamp(config.sessions.max_session_timeout_ms),
         },
         rules: Rules {
-            schemes: schemes(config),
+            schemes: client_schemes(config),
             skip_acl: config.access.skip_acl,
             enforce_quota: config.features.enforce_quota,
             close_session_without_paths: !config.features.close_session_txn,

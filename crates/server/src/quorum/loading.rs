@@ -55,9 +55,7 @@ pub(crate) async fn announce_loading(ensemble: Option<&Ensemble>, tls: &PeerTls)
 
 impl Announcer {
     fn start(ensemble: &Ensemble, tls: &PeerTls, ports: Ports, stage: &watch::Receiver<Stage>) {
-        let membership = ensemble.membership.clone();
-        let own = ensemble.address.clone();
-        let view = MembershipView { membership, own };
+        let view = MembershipView::at_start(ensemble);
         let auth = PeerAuth::new(ensemble);
         auth.set_members(ensemble.me(), &view);
 

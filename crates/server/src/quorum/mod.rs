@@ -13,6 +13,7 @@ mod oracle;
 mod quorum_port;
 mod rival;
 mod setup;
+mod shared_port;
 mod snapshot;
 mod sync;
 mod tickets;
@@ -22,3 +23,4 @@ pub use setup::has_quorum_without_me;
 pub(crate) use setup::{
     PEER_BACKLOG, PeerAcceptors, Ports, QuorumTasks, open_ports, peer_addresses, quorum_settings,
 };
+pub(crate) use shared_port::find_shared_addresses;

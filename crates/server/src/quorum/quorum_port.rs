@@ -87,6 +87,8 @@ pub(crate) struct QuorumContext {
     pub(super) auth: Rc<PeerAuth>,
     /// The number of links to a leader that are still being read.
     pub(super) leader_links: watch::Sender<usize>,
+    /// True while this server may be listening on a quorum address that it shares.
+    pub(super) holds_shared_port: watch::Sender<bool>,
     pub(crate) limits: Limits,
     /// See [`SyncSource`].
     pub(crate) log_share: Option<u32>,
@@ -111,6 +113,13 @@ impl QuorumContext {
             // After a timeout, the core refuses the learner.
             let _ = timeout(HAND_OVER_TIMEOUT, links.wait_for(|count| *count == 0)).await;
         }
+    }
+
+    /// A former leader would reach itself at its successor's address, if the two share it.
+    async fn wait_for_port_release(&self) {
+        let mut is_held = self.holds_shared_port.subscribe();
+        // After a timeout, this server refuses its own connection.
+        let _ = timeout(HAND_OVER_TIMEOUT, is_held.wait_for(|is_held| !is_held)).await;
     }
 
     /// Refuses a follower's request for a hand-over if a Java server is connected (C-108). Returns
@@ -402,6 +411,8 @@ fn spawn_transfer(quorum: &QuorumContext, run: impl FnOnce(SyncSource<'_>) + Sen
 async fn follow(quorum: Rc<QuorumContext>, leader: ServerId, attempt: Attempt) {
     let driver = &quorum.driver;
     let Some(links) = &driver.links else { return };
+
+    quorum.wait_for_port_release().await;
 
     let endpoints = || quorum.directory.endpoints(leader, |peer| peer.quorum_port);
     let mut last_error = None;

@@ -21,6 +21,7 @@ use super::election_link::LinkContext;
 use super::election_port::ElectionPort;
 use super::master_port::MasterPort;
 use super::quorum_port::{PeerRole, QuorumContext, admit_learner, run_jobs};
+use super::shared_port::find_shared_addresses;
 use super::{keepalive, oracle};
 use crate::config::{Ensemble, ServerConfig};
 use crate::driver::Driver;
@@ -63,7 +64,8 @@ pub(crate) fn peer_addresses(own: &MemberAddress, is_everywhere: bool) -> [Vec<L
     })
 }
 
-/// Opens both ports, each on at least one of its addresses. An error names the address.
+/// Opens both ports, each on at least one of its addresses. An error names the address. A quorum
+/// address that another member shares stays closed until this server leads (C-255).
 pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io::Error)> {
     let open = async |addresses: Vec<ListenAddress>| {
         let mut listeners = Vec::new();
@@ -77,7 +79,11 @@ pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io
         failure.filter(|_| listeners.is_empty()).map_or(Ok(listeners), Err)
     };
 
-    let [election, quorum] = peer_addresses(&ensemble.address, ensemble.listen_on_all_ips);
+    let view = MembershipView::at_start(ensemble);
+    let shared = find_shared_addresses(ensemble.me(), &view, ensemble.listen_on_all_ips).await;
+    let [election, mut quorum] = peer_addresses(&view.own, ensemble.listen_on_all_ips);
+    quorum.retain(|address| !shared.contains(address));
+
     Ok(Ports { election: open(election).await?, quorum: open(quorum).await? })
 }
 
@@ -150,9 +156,7 @@ impl QuorumTasks {
         ports: Ports,
         shared: Arc<Shared>,
     ) -> (PeerLinks, QuorumTasks) {
-        let membership = ensemble.membership.clone();
-        let own = ensemble.address.clone();
-        let (views, view) = watch::channel(MembershipView { membership, own });
+        let (views, view) = watch::channel(MembershipView::at_start(ensemble));
         let (sender, jobs) = JobQueue::new(shared);
         let links = PeerLinks::new(ensemble.me(), views, sender);
         (links, QuorumTasks { ensemble: ensemble.clone(), tick_ms, ports, view, jobs })
@@ -195,6 +199,7 @@ impl QuorumTasks {
             directory,
             auth,
             leader_links: watch::Sender::new(0),
+            holds_shared_port: watch::Sender::new(false),
             limits,
             log_share: ensemble.diff_limit_permille,
             master_port: ensemble.observer_master_port,
@@ -233,6 +238,11 @@ pub(crate) struct PeerAcceptors {
 impl PeerAcceptors {
     pub(crate) fn view(&self) -> watch::Receiver<MembershipView> {
         self.quorum.directory.view.clone()
+    }
+
+    /// Records whether this server may be listening on a quorum address that it shares.
+    pub(crate) fn set_holds_shared_port(&self, is_held: bool) {
+        self.quorum.holds_shared_port.send_replace(is_held);
     }
 
     pub(crate) fn spawn_election(&self, listener: TcpListener) -> JoinHandle<()> {

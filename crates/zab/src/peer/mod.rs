@@ -166,6 +166,13 @@ impl<P: Clone> Peer<P> {
         &self.history
     }
 
+    /// True from this server's election as the leader, before its epoch is established, until that
+    /// role ends.
+    #[must_use]
+    pub fn is_elected(&self) -> bool {
+        matches!(self.role, Role::Leading(_))
+    }
+
     /// The established epoch that this server leads, if any.
     #[must_use]
     pub fn leading_epoch(&self) -> Option<Epoch> {

@@ -59,6 +59,7 @@ pub struct EnsembleBuilder<'a> {
     links: Links<'a>,
     has_short_history: bool,
     is_dynamic: bool,
+    shares_quorum_port: bool,
 }
 
 /// How the members reach each other.
@@ -80,6 +81,7 @@ impl Ensemble {
             links: Links::Direct,
             has_short_history: true,
             is_dynamic: false,
+            shares_quorum_port: false,
         }
     }
 
@@ -112,6 +114,11 @@ impl<'a> EnsembleBuilder<'a> {
         Self { observers, ..self }
     }
 
+    /// Gives all members the same quorum port.
+    pub fn shared_quorum_port(self) -> Self {
+        Self { shares_quorum_port: true, ..self }
+    }
+
     /// Runs each member on its own host of `network`.
     pub fn network(self, network: &'a Network) -> Self {
         Self { links: Links::Routed(network), ..self }
@@ -141,7 +148,10 @@ impl<'a> EnsembleBuilder<'a> {
         };
         let count = u16::try_from(self.kinds.len())?;
         let last = if self.is_dynamic { ID_MAX } else { count };
-        let ports = (ports::free(3 * last)..).step_by(3).map(Ports::starting_at);
+        let first = ports::free(3 * last);
+        let shared = self.shares_quorum_port.then_some(Ports::starting_at(first).quorum);
+        let ports = (first..).step_by(3).map(Ports::starting_at);
+        let ports = ports.map(|it| Ports { quorum: shared.unwrap_or(it.quorum), ..it });
         let mut ensemble = Ensemble {
             servers: BTreeMap::new(),
             ports: (1..=last).zip(ports).collect(),

@@ -19,4 +19,5 @@ mod oracle;
 mod recovery;
 mod requests;
 mod rolling;
+mod shared_port;
 mod support;

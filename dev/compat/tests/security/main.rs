@@ -1,11 +1,13 @@
 //! TLS, SASL and Kerberos, beside Apache ZooKeeper.
 
+mod client_ports;
 mod client_sasl;
 mod kerberos;
 mod observer_master;
 mod our_client;
 mod pointer_names;
 mod quorum_sasl;
+mod shared_quorum_port;
 mod start_scripts;
 mod tls;
 mod tls_differential;

@@ -11,8 +11,8 @@ mod records;
 pub(crate) mod stream;
 
 use std::io::{self, ErrorKind};
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
@@ -42,7 +42,8 @@ const LARGE_HANDSHAKES_MAX: usize = 64;
 /// The server's TLS state.
 #[derive(Debug, Default)]
 pub(crate) struct ServerTls {
-    pub(crate) client: Option<Arc<TlsEndpoint>>,
+    /// Set at the start, or by the reconfiguration that adds the first secure port.
+    pub(crate) client: OnceLock<Arc<TlsEndpoint>>,
     pub(crate) peers: PeerTls,
     /// HTTPS of the admin server.
     pub(crate) admin: Option<Arc<TlsEndpoint>>,
@@ -62,6 +63,7 @@ impl ServerTls {
     pub(crate) fn load(config: &Tls) -> Result<ServerTls, tls::Error> {
         let client =
             config.client.as_ref().map(|it| TlsEndpoint::load(&it.settings)).transpose()?;
+        let client = client.map_or_else(OnceLock::new, OnceLock::from);
         let peers = config.quorum.as_ref().map(PeerTls::load).transpose()?.unwrap_or_default();
         let admin = config.admin.as_ref().map(TlsEndpoint::load).transpose()?;
         let mut metrics = config.metrics.as_ref().map(TlsEndpoint::load).transpose();
@@ -74,7 +76,7 @@ impl ServerTls {
     /// The endpoints whose stores are reloaded.
     pub(crate) fn reloaded(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
         let peers = self.peers.endpoint.iter().filter(|_| self.peers.reloads);
-        self.client.iter().chain(peers).chain(&self.admin).chain(&self.metrics)
+        self.client.get().into_iter().chain(peers).chain(&self.admin).chain(&self.metrics)
     }
 }
 
@@ -100,6 +102,28 @@ impl TlsEndpoint {
         };
         endpoint.warn_if_expired();
         Ok(Arc::new(endpoint))
+    }
+
+    /// Reads the stores on a blocking thread. After a failure, tries again until they are usable.
+    pub(crate) async fn load_once_usable(
+        settings: &tls::Settings,
+        report: impl Fn(&str),
+    ) -> Arc<TlsEndpoint> {
+        let mut reported = None;
+        loop {
+            let settings = settings.clone();
+            let error = match spawn_blocking(move || TlsEndpoint::load(&settings)).await {
+                Ok(Ok(endpoint)) => return endpoint,
+                Ok(Err(error)) => error.to_string(),
+                Err(error) => error.to_string(),
+            };
+
+            if reported.as_ref() != Some(&error) {
+                report(&error);
+            }
+            reported = Some(error);
+            tokio::time::sleep(RELOAD_INTERVAL).await;
+        }
     }
 
     /// Seconds until the first chain in use expires; negative once all of a key store have expired.
