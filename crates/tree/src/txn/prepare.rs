@@ -683,5 +683,8 @@ fn next_version(current: i32, expected: i32) -> Result<i32, ErrorCode> {
     if expected != -1 && expected != current {
         return Err(ErrorCode::BadVersion);
     }
-    Ok(current.wrapping_add(1))
+
+    // As in ZooKeeper 3.10, -1 is skipped: a request that expected it would check nothing. The
+    // transaction carries the result, so members of any release apply the same version.
+    Ok(if current == -2 { 0 } else { current.wrapping_add(1) })
 }

@@ -15,6 +15,7 @@ mod secrets;
 mod sessions;
 mod snapshots;
 mod transactions;
+mod versions;
 mod watches;
 mod words;
 
