@@ -5,8 +5,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
+use base::SessionId;
+use compat::client::encoded;
+use compat::fixtures::{self, created};
 use compat::{Kind, Release, Server, Settings, java, workspace};
 use serde_json::Value;
+use wire::{
+    CheckTxn, CloseSessionTxn, CreateContainerTxn, CreateTtlTxn, CreateTxn, DeleteTxn, OpCode,
+    SetAclTxn, SetDataTxn, SubTxn, Txn,
+};
 
 /// These shell commands produce transactions of every type.
 const LINES: &str = include_str!("shell/lines.txt");
@@ -170,6 +177,106 @@ fn compare_txnlog(files: &Path) -> Result<()> {
     let whole = logs[0].display().to_string();
     let chopped = PathBuf::from(format!("{whole}.chopped5"));
     compare_new_file(&["-c", "-z", "0x5", &whole], "", &chopped).map(drop)
+}
+
+/// One transaction of each kind that a multi can hold, with text that a format might escape.
+fn multi_parts() -> Vec<Txn<'static>> {
+    const PATH: &str = "/ü,}%;'";
+    let data = Some(&b"a,;\n\xff"[..]);
+    let acl = created(PATH).acl;
+    let two_entries = acl.as_ref().map(|acl| [&acl[..], acl].concat());
+    let container =
+        CreateContainerTxn { path: PATH.into(), data, acl: two_entries, parent_cversion: 2 };
+    vec![
+        Txn::Create(created(PATH)),
+        Txn::Create2(CreateTxn { data: None, acl: None, ephemeral: true, ..created(PATH) }),
+        Txn::CreateContainer(container),
+        Txn::CreateTtl(CreateTtlTxn {
+            path: PATH.into(),
+            data,
+            acl,
+            parent_cversion: 3,
+            ttl_ms: 9,
+        }),
+        Txn::Delete(DeleteTxn { path: PATH.into() }),
+        Txn::DeleteContainer(DeleteTxn { path: PATH.into() }),
+        Txn::SetData(SetDataTxn { path: PATH.into(), data, version: 4 }),
+        Txn::Check(CheckTxn { path: PATH.into(), version: 5 }),
+        Txn::Error(-101),
+    ]
+}
+
+/// A log with each kind of transaction: alone, in a multi of its own, and with all others.
+fn log_of_every_kind() -> Vec<u8> {
+    let mut txns = multi_parts();
+    let encode = |txn: &Txn<'_>| {
+        let mut record = Vec::new();
+        txn.write(&mut record);
+        (txn.op().code(), record)
+    };
+    let records: Vec<_> = txns.iter().map(encode).collect();
+    let parts = Vec::from_iter(records.iter().map(|(op, it)| SubTxn { op: *op, data: Some(it) }));
+
+    // Apache's toolkit cannot read a check outside of a multi, and no server logs one.
+    txns.retain(|txn| txn.op() != OpCode::Check);
+    txns.extend(parts.iter().map(|part| Txn::Multi(vec![part.clone()])));
+    txns.extend([
+        Txn::Multi(parts),
+        Txn::Multi(Vec::new()),
+        Txn::CreateSession(30_000),
+        Txn::SetAcl(SetAclTxn { path: "/a".into(), acl: created("/a").acl, version: 1 }),
+        Txn::Reconfig(SetDataTxn { path: "/c".into(), data: Some(b"a=b\nc=d"), version: -1 }),
+        Txn::CloseSession(Some(CloseSessionTxn { paths: vec!["/a".into(), "/b,".into()] })),
+        Txn::CloseSession(None),
+    ]);
+
+    let entries = (1..).zip(txns).map(|(zxid, txn)| fixtures::entry(zxid, SessionId(7), txn));
+    fixtures::log(&entries.collect::<Vec<_>>())
+}
+
+#[test]
+fn txnlog_prints_every_transaction_as_3_9_or_on_request_as_3_10() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let log = folder.path().join("log.1");
+    fs::write(&log, [log_of_every_kind(), vec![0; 64]].concat())?;
+    let path = log.display().to_string();
+
+    for (release, options) in [
+        (Release::V3_9, &[][..]),
+        (Release::V3_9, &["--format", "3.9"]),
+        (Release::V3_10, &["--format", "3.10"]),
+    ] {
+        let toolkit = "org.apache.zookeeper.server.persistence.TxnLogToolkit";
+        let theirs = run(java(&release.class_path(), toolkit), &[&path], Path::new("/dev/null"))?;
+        ensure!(theirs.0.contains("EOF reached after 24 txns"), "{theirs:?}");
+        let ours = run_txnlog(&[options, &[&path]].concat())?;
+        assert_same_output(&format!("{options:?}"), &[theirs, ours])?;
+    }
+
+    let (_, stderr, code) = run_txnlog(&["--format", "3.11", &path])?;
+    ensure!(code == Some(1) && stderr.contains("write 3.9 or 3.10"), "{code:?}: {stderr}");
+    Ok(())
+}
+
+/// Apache's toolkit stops at such an entry, although its server replays it.
+#[test]
+fn txnlog_prints_an_unreadable_operation_of_a_multi_as_bytes() -> Result<()> {
+    let error = encoded(&-101);
+    let parts = vec![
+        SubTxn { op: OpCode::Create.code(), data: Some(b"junk") },
+        SubTxn { op: OpCode::Error.code(), data: Some(&error) },
+    ];
+    let log = tempfile::NamedTempFile::new()?;
+    fs::write(&log, fixtures::log(&[fixtures::entry(1, SessionId(7), Txn::Multi(parts))]))?;
+
+    let (printed, stderr, _) = run_txnlog(&["--format=3.10", &log.path().to_string_lossy()])?;
+    ensure!(printed.contains(" multi create:junk;error:-101\n"), "{printed}{stderr}");
+    Ok(())
+}
+
+fn run_txnlog(arguments: &[&str]) -> Result<ToolOutput> {
+    let [_, ours] = commands("persistence.TxnLogToolkit", "txnlog");
+    run(ours, arguments, Path::new("/dev/null"))
 }
 
 /// Repairs a log that differs from `whole` in one checksum, with each way to answer the question.

@@ -5,12 +5,23 @@ use std::fmt::Write as _;
 use command::{dates, escape_field_on_terminal};
 use wire::{Acl, Buffer, Limits, LogEntry, OpCode, SubTxn, Text, Txn};
 
+/// The payload is already in memory and bounds every field, so no size limit is needed.
+fn no_limits() -> Limits {
+    Limits::new(u32::MAX, 0)
+}
+
+/// The release whose toolkit is imitated.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Format {
+    V3_9,
+    /// Decodes the operations of a multi, and does not quote the path of a delete or a check.
+    V3_10,
+}
+
 /// Formats a log entry. The text may contain or end with newlines, because Java prints one after
 /// each record.
-pub(crate) fn entry(payload: &[u8]) -> Result<String, wire::DecodeError> {
-    // The payload is already in memory and bounds every field, so no size limit is needed.
-    let limits = Limits::new(u32::MAX, 0);
-    let entry = LogEntry::decode(payload, limits)?;
+pub(crate) fn entry(payload: &[u8], format: Format) -> Result<String, wire::DecodeError> {
+    let entry = LogEntry::decode(payload, no_limits())?;
     let header = entry.header;
     Ok(format!(
         "{} session 0x{:x} cxid 0x{:x} zxid 0x{:x} {} {}",
@@ -19,7 +30,7 @@ pub(crate) fn entry(payload: &[u8]) -> Result<String, wire::DecodeError> {
         header.cxid,
         header.zxid.0,
         name(header.op),
-        txn(&entry.txn),
+        txn(&entry.txn, format),
     ))
 }
 
@@ -45,7 +56,8 @@ fn name(op: i32) -> String {
     name.to_owned()
 }
 
-fn txn(txn: &Txn<'_>) -> String {
+fn txn(txn: &Txn<'_>, format: Format) -> String {
+    let is_3_10 = format == Format::V3_10;
     match txn {
         Txn::Create(txn) | Txn::Create2(txn) => format!(
             "{},{},{},{},{}",
@@ -74,15 +86,16 @@ fn txn(txn: &Txn<'_>) -> String {
             format!("{},{},{}", txn.path, data(txn.data), txn.version)
         }
         Txn::Multi(parts) => {
-            let part = |part: &SubTxn<'_>| format!("{}:{}", name(part.op), data(part.data));
-            parts.iter().map(part).collect::<Vec<_>>().join(";")
+            parts.iter().map(|part| multi_part(part, format)).collect::<Vec<_>>().join(";")
         }
+        Txn::Delete(txn) | Txn::DeleteContainer(txn) if is_3_10 => txn.path.to_string(),
         Txn::Delete(txn) | Txn::DeleteContainer(txn) => format!("{}\n", quoted(&txn.path)),
         Txn::SetAcl(txn) => {
             let entries = txn.acl.iter().flatten().map(|acl| format!("s{{{}}}", acl_entry(acl)));
             let entries = entries.collect::<Vec<_>>().join(",");
             format!("{},v{{{entries}}},{}\n", quoted(&txn.path), txn.version)
         }
+        Txn::Check(txn) if is_3_10 => format!("{},{}", txn.path, txn.version),
         Txn::Check(txn) => format!("{},{}\n", quoted(&txn.path), txn.version),
         Txn::CreateSession(number) | Txn::Error(number) => format!("{number}\n"),
         Txn::CloseSession(None) => String::new(),
@@ -91,6 +104,17 @@ fn txn(txn: &Txn<'_>) -> String {
             format!("v{{{}}}\n", paths.join(","))
         }
     }
+}
+
+fn multi_part(part: &SubTxn<'_>, format: Format) -> String {
+    let decoded = (format == Format::V3_10).then(|| part.txn(no_limits()));
+    let text = match decoded {
+        Some(Ok(Txn::Error(code))) => code.to_string(),
+        // No server nests multis, and a damaged file must not decide the depth of a recursion.
+        Some(Ok(Txn::Multi(_)) | Err(_)) | None => data(part.data),
+        Some(Ok(decoded)) => txn(&decoded, format),
+    };
+    format!("{}:{text}", name(part.op))
 }
 
 fn data(data: Buffer<'_>) -> String {

@@ -15,7 +15,7 @@ use platform::file::NewFile;
 use storage::frame_entry;
 
 use super::ToolArguments;
-use super::records;
+use super::records::{self, Format};
 use crate::common::output::exit_like_apache;
 use crate::common::owner::become_owner;
 
@@ -29,6 +29,8 @@ pub const OPTIONS: &[OptionSpec] = &[
     flag("y", "Non-interactive mode: repair all CRC errors without asking").with_long("yes"),
     flag("c", "Chop mode. Chop txn file to a zxid.").with_long("chop"),
     value("z", "Used with chop. Zxid to which to chop.").with_long("zxid"),
+    value("f", "Print as the toolkit of 3.9 (default) or of 3.10, which decodes multis.")
+        .with_long("format"),
 ];
 
 const MAGIC: &[u8] = b"ZKLG";
@@ -47,7 +49,7 @@ const END: u8 = b'B';
 // The toolkit prints its own help, as Apache's does.
 #[command(
     disable_help_flag = true,
-    override_usage = "rookeeper txnlog [-d | -r [-v] [-y] | -c -z ZXID] FILE"
+    override_usage = "rookeeper txnlog [-d | -r [-v] [-y] | -c -z ZXID] [-f 3.10] FILE"
 )]
 #[command(after_help = "Example:\n  rookeeper txnlog data/version-2/log.1")]
 pub struct Txnlog {
@@ -75,6 +77,14 @@ fn run_toolkit(arguments: &[String]) -> CommandResult {
         return Ok(());
     }
 
+    let format = match args.value("f") {
+        None | Some("3.9") => Format::V3_9,
+        Some("3.10") => Format::V3_10,
+        Some(other) => {
+            return Err(CommandError::new(format!("unknown format {other:?}; write 3.9 or 3.10")));
+        }
+    };
+
     let Some(name) = args.words.first() else {
         print_line(&usage());
         return Err(CommandError::new(""));
@@ -93,7 +103,7 @@ fn run_toolkit(arguments: &[String]) -> CommandResult {
 
     match args.value("z").filter(|_| args.has("c")) {
         Some(zxid) => chop(file, path, zxid),
-        None => dump(file, path, &args),
+        None => dump(file, path, &args, format),
     }
 }
 
@@ -119,8 +129,10 @@ fn warn_of_unused(args: &ParsedArgs) {
             eprint_line(&format!("warning: -{option} has no effect without -{needed}"));
         }
     }
-    if args.has("r") && args.has("c") && args.has("z") {
-        eprint_line("warning: -r has no effect with -c");
+    for option in ["r", "f"] {
+        if args.has(option) && args.has("c") && args.has("z") {
+            eprint_line(&format!("warning: -{option} has no effect with -c"));
+        }
     }
     if let [first, _, ..] = args.words.as_slice() {
         eprint_line(&format!("warning: only the first file, {first}, is read"));
@@ -233,8 +245,8 @@ impl Entry {
         self.framed()[..8] == self.stored_checksum
     }
 
-    fn print(&self, prefix: &str) -> CommandResult {
-        let text = records::entry(&self.payload);
+    fn print(&self, prefix: &str, format: Format) -> CommandResult {
+        let text = records::entry(&self.payload, format);
         let text =
             text.map_err(|error| CommandError::new(format!("an entry cannot be read: {error}")))?;
         print_line(&format!("{prefix}{}", text.strip_suffix('\n').unwrap_or(&text)));
@@ -242,7 +254,7 @@ impl Entry {
     }
 }
 
-fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
+fn dump(file: File, path: &Path, args: &ParsedArgs, format: Format) -> CommandResult {
     let recovers = args.has("r");
     let mut repaired = if recovers { Some(RepairedLog::create(path)?) } else { None };
 
@@ -276,10 +288,10 @@ fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
         if !entry.has_valid_checksum() {
             let is_repaired = match &mut repaired {
                 None => {
-                    entry.print("CRC ERROR - ")?;
+                    entry.print("CRC ERROR - ", format)?;
                     false
                 }
-                Some(repaired) => repaired.confirm_repair(&entry, args.has("y"))?,
+                Some(repaired) => repaired.confirm_repair(&entry, format, args.has("y"))?,
             };
             if !is_repaired {
                 framed[..8].copy_from_slice(&entry.stored_checksum);
@@ -287,7 +299,7 @@ fn dump(file: File, path: &Path, args: &ParsedArgs) -> CommandResult {
         }
 
         if !recovers || args.has("v") {
-            entry.print("")?;
+            entry.print("", format)?;
         }
         if !entry.has_end_marker {
             return Err(CommandError::new("Last transaction was partial."));
@@ -329,14 +341,19 @@ impl RepairedLog {
 
     /// Returns true if the entry's checksum is to be repaired. Asks the user unless `assume_yes` is
     /// set.
-    fn confirm_repair(&mut self, entry: &Entry, assume_yes: bool) -> CommandResult<bool> {
+    fn confirm_repair(
+        &mut self,
+        entry: &Entry,
+        format: Format,
+        assume_yes: bool,
+    ) -> CommandResult<bool> {
         if assume_yes {
-            entry.print("CRC FIXED - ")?;
+            entry.print("CRC FIXED - ", format)?;
             self.count += 1;
             return Ok(true);
         }
 
-        entry.print("CRC ERROR - ")?;
+        entry.print("CRC ERROR - ", format)?;
         loop {
             print_question("Would you like to fix it (Yes/No/Abort) ? ");
             let mut answer = String::new();
