@@ -39,9 +39,11 @@ fn load(path: &str) -> CommandResult<(Tree, Zxid)> {
 
 /// Visits a subtree in preorder, with children sorted by name.
 fn walk(tree: &Tree, path: &str, visit: &mut impl FnMut(&str)) {
-    visit(path);
-    for child in children(tree, path) {
-        walk(tree, &child, visit);
+    // A tree can be deeper than the call stack.
+    let mut pending = vec![path.to_owned()];
+    while let Some(path) = pending.pop() {
+        visit(&path);
+        pending.extend(children(tree, &path).into_iter().rev());
     }
 }
 
@@ -148,27 +150,35 @@ fn as_json(tree: &Tree) -> String {
     let mut text = format!(
         "[1,0,{{\"progname\":\"SnapshotFormatter.java\",\"progver\":\"0.01\",\"timestamp\":{now}}}"
     );
+
+    // As in `walk`, there is no recursion. `None` stands for the end of a directory.
+    let mut pending = vec![Some("/".to_owned())];
     let mut number = 1000;
-    node_as_json(tree, "/", &mut number, &mut text);
+    while let Some(next) = pending.pop() {
+        let Some(path) = next else {
+            text.push(']');
+            continue;
+        };
+
+        text.push(',');
+        let children = children(tree, &path);
+        if !children.is_empty() {
+            text.push('[');
+            pending.push(None);
+            pending.extend(children.into_iter().rev().map(Some));
+        }
+
+        number += 1;
+        text += &node_as_json(tree, &path, number);
+    }
     text + "]"
 }
 
-fn node_as_json(tree: &Tree, path: &str, number: &mut usize, text: &mut String) {
-    *number += 1;
+fn node_as_json(tree: &Tree, path: &str, number: usize) -> String {
     let name = if path == "/" { path } else { path.rsplit('/').next().unwrap_or_default() };
     let name = serde_json::Value::from(name);
     let length = data_len(tree, path);
-    let children = children(tree, path);
-    let open = if children.is_empty() { "" } else { "[" };
-    let _ = write!(
-        text,
-        ",{open}{{\"name\":{name},\"asize\":{length},\"dsize\":{length},\"dev\":0,\"ino\":{number}}}"
-    );
-
-    children.iter().for_each(|child| node_as_json(tree, child, number, text));
-    if !children.is_empty() {
-        text.push(']');
-    }
+    format!("{{\"name\":{name},\"asize\":{length},\"dsize\":{length},\"dev\":0,\"ino\":{number}}}")
 }
 
 const SUMMARY_USAGE: &str = "USAGE:

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use compat::fixtures::{create, log};
-use compat::{Server, StartFailure};
-use wire::CreateMode;
+use compat::fixtures::{Node, Snapshot, create, log};
+use compat::{Kind, Release, Server, StartFailure, Workspace, assert_soon};
+use wire::{CreateMode, StatPersisted};
 
 use crate::{Fixture, open};
 
@@ -118,4 +118,30 @@ fn fault_30_3231_a_purge_keeps_what_a_start_needs() {
     let layout = storage::Layout::new(data_dir, data_dir);
     storage::purge(&storage::RealDisk, &layout, 1, &mut |_| {}).unwrap();
     assert_eq!(names(&fixture.start()), whole);
+}
+
+/// The stacks are small here, so that a recursion would overflow them at a moderate depth.
+#[test]
+fn a_very_deep_tree_is_loaded_saved_and_printed() {
+    const DEPTH: usize = 2500;
+    let mut snapshot = Snapshot::fresh();
+    let stat = StatPersisted::default();
+    let node = |depth| Node { path: "/a".repeat(depth), data: None, acl: -1, stat };
+    snapshot.nodes.extend((1..=DEPTH).map(node));
+
+    let mut fixture = Fixture::new();
+    fixture.settings.env.push(("RUST_MIN_STACK".into(), (512 << 10).to_string()));
+    fixture.put("snapshot.0", &snapshot.encode());
+    let deepest = "/a".repeat(DEPTH + 1);
+    fixture.put("log.1", &log(&[create(1, &deepest)]));
+
+    let mut server = fixture.start();
+    let saved = fixture.file("snapshot.1");
+    assert_soon("the start has written a snapshot", || saved.exists());
+    server.restart_as(Kind::Java(Release::V3_10)).unwrap();
+    assert!(open(&server).exists(&deepest, false).unwrap().is_some());
+
+    let script = format!("ulimit -s 1024; rookeeper snapshot -json {}", saved.display());
+    let json = Workspace::without_server().stdout(&script);
+    assert_eq!(json.matches(r#""name":"a""#).count(), DEPTH + 1);
 }

@@ -1,7 +1,7 @@
 //! Transactions that can be logged but not read back or applied.
 
 use base::SessionId;
-use compat::client::create_body;
+use compat::client::{create_body, encoded};
 use compat::fixtures::{self, created, entry, log};
 use compat::{Kind, Release, Server};
 use wire::{
@@ -163,6 +163,32 @@ fn fault_33b_a_log_of_javas_with_a_poisonous_transaction_is_survived() {
             session.close().unwrap();
             server.restart().unwrap();
         }
+    }
+}
+
+/// The other operations of a failed multi never ran, so their records need not be readable.
+#[test]
+fn a_failed_multi_is_replayed_without_its_records() {
+    let valid = encoded(&created("/never"));
+    let error = encoded(&ErrorCode::NoNode.code());
+    let part = |op: OpCode, data| SubTxn { op: op.code(), data: Some(data) };
+    let parts = vec![
+        part(OpCode::Create, &valid[..]),
+        part(OpCode::Create2, &valid[..9]),
+        part(OpCode::SetData, &[]),
+        part(OpCode::Error, &error),
+    ];
+    let entries = [
+        fixtures::create(1, "/before"),
+        entry(2, FIXTURE_SESSION, Txn::Multi(parts)),
+        fixtures::create(3, "/after"),
+    ];
+
+    for kind in [Kind::Java(Release::V3_10), Kind::rookeeper()] {
+        let fixture = Fixture::new().initialized();
+        fixture.put("log.1", &log(&entries));
+        let server = Server::start(kind, &fixture.settings).unwrap();
+        assert_eq!(open(&server).children("/", false).unwrap(), ["after", "before", "zookeeper"]);
     }
 }
 
