@@ -10,6 +10,9 @@ use crate::{Error, Result, bail, random};
 /// The most components of a principal in a file.
 const COMPONENTS_MAX: usize = 16;
 
+/// The name type that says nothing about a name (RFC 4120, section 6.2).
+const NT_UNKNOWN: i32 = 0;
+
 /// A Kerberos name. `Display` escapes separators, so different principals have different texts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Principal {
@@ -52,6 +55,15 @@ impl Principal {
     pub(crate) fn name(&self) -> PrincipalName {
         let name_type = if self.granted_realm().is_some() { NT_SRV_INST } else { NT_PRINCIPAL };
         PrincipalName { name_type, name_string: self.components.clone() }
+    }
+
+    /// The name under which a ticket for this principal is requested. As in Java, its type is left
+    /// open: MIT's KDC refers no `NT_PRINCIPAL` to the realm of its host.
+    pub(crate) fn service_name(&self) -> PrincipalName {
+        match self.granted_realm() {
+            Some(_) => self.name(),
+            None => PrincipalName { name_type: NT_UNKNOWN, ..self.name() },
+        }
     }
 
     /// Compares without case, as Java's keytab lookup and Active Directory do.

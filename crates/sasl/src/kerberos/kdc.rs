@@ -20,7 +20,7 @@ const PREAUTH_REQUIRED: i32 = 25;
 /// The option with which a KDC may answer with another name, or refer to another realm (RFC 6806).
 const CANONICALIZE: u32 = 1 << 16;
 
-/// Time limit for all requests that one ticket takes.
+/// Time limit for one request. A ticket takes several, and a slow KDC is slow for each.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The most realms on the way to a service.
@@ -30,12 +30,11 @@ const REALMS_MAX: usize = 6;
 pub(crate) struct Kdc<'a> {
     config: &'a Config,
     transport: &'a Transport,
-    deadline: Instant,
 }
 
 impl<'a> Kdc<'a> {
     pub(crate) fn new(config: &'a Config, transport: &'a Transport) -> Self {
-        Self { config, transport, deadline: Instant::now() + TIMEOUT }
+        Self { config, transport }
     }
 
     /// Gets a ticket-granting ticket with a long-term key. If it `canonicalizes`, the ticket's
@@ -146,7 +145,7 @@ impl<'a> Kdc<'a> {
 
     fn send(&self, request: &KdcReq) -> Result<Vec<u8>> {
         let bytes = encode::kdc_request(request);
-        self.transport.send(self.config, &request.req_body.realm, &bytes, self.deadline)
+        self.transport.send(self.config, &request.req_body.realm, &bytes, Instant::now() + TIMEOUT)
     }
 }
 
@@ -164,7 +163,7 @@ fn request_body(server: &Principal, etypes: Vec<i32>) -> Result<KdcReqBody> {
         kdc_options: 0,
         cname: None,
         realm: server.realm.clone(),
-        sname: Some(server.name()),
+        sname: Some(server.service_name()),
         from: None,
         // Zero asks for the longest lifetime that the KDC allows.
         till: KerberosTime(encode::time(0)),

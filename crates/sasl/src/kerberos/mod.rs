@@ -9,9 +9,12 @@ pub(crate) mod kdc;
 pub(crate) mod keytab;
 pub(crate) mod locator;
 pub(crate) mod replay_cache;
+mod request;
 #[cfg(test)]
 mod tests;
 pub(crate) mod ticket_cache;
 pub(crate) mod tickets;
 pub(crate) mod transport;
+#[cfg(test)]
+mod transport_tests;
 pub(crate) mod wrap;

@@ -1,9 +1,7 @@
 //! Tests without a KDC: they issue their own tickets. `dev/compat/tests/security` has MIT's KDC.
 
 use std::fs;
-use std::net::UdpSocket;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
@@ -13,7 +11,6 @@ use super::codec::{ENCTYPES, KU_TICKET, Key, Ticket, encode};
 use super::config::Config;
 use super::initiator::Exchange;
 use super::replay_cache::ReplayCache;
-use super::transport::Transport;
 use crate::fuzz::keytab_record;
 use crate::{Identity, Result, Section, ServerLogin, Service, Step};
 
@@ -197,40 +194,6 @@ fn a_byte_order_mark_does_not_hide_the_first_section_of_krb5_conf() {
         (Config::default(), "\u{feff}[libdefaults]\r\npermitted_enctypes = aes256-sha2\r\n");
     config.parse(text, |_, _| Ok(())).unwrap();
     assert_eq!(config.enctypes("permitted_enctypes"), Ok(vec![20]));
-}
-
-#[test]
-fn a_silent_kdc_times_out() {
-    let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
-    let address = silent.local_addr().unwrap();
-    let mut config = Config::default();
-    config.parse(&format!("[realms]\nR = {{\nkdc = {address}\n}}"), |_, _| Ok(())).unwrap();
-    let deadline = Instant::now() + Duration::from_millis(50);
-    let sent = Transport::default().send(&config, "R", b"request", deadline);
-    assert!(sent.unwrap_err().is_transient());
-}
-
-#[test]
-fn the_kdc_that_last_answered_is_asked_first() {
-    let [silent, working] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
-    let [first, second] = [&silent, &working].map(|socket| socket.local_addr().unwrap());
-    let mut config = Config::default();
-    let text = format!("[realms]\nR = {{\nkdc = {first}\nkdc = {second}\n}}");
-    config.parse(&text, |_, _| Ok(())).unwrap();
-
-    std::thread::spawn(move || {
-        while let Ok((_, client)) = working.recv_from(&mut [0; 16]) {
-            working.send_to(b"reply", client).unwrap();
-        }
-    });
-    let transport = Transport::default();
-    for _ in 0..3 {
-        let deadline = Instant::now() + Duration::from_secs(60);
-        assert_eq!(transport.send(&config, "R", b"request", deadline).unwrap(), b"reply");
-    }
-
-    silent.set_nonblocking(true).unwrap();
-    assert_eq!(std::iter::from_fn(|| silent.recv(&mut [0; 16]).ok()).count(), 1);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! MIT's KDC for tests, on loopback, with a database and keys that exist only for the test.
 
 use std::fs::{self, File};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::Duration;
@@ -13,7 +14,7 @@ use super::process::run_quiet;
 use super::workspace::cache;
 use crate::harness::wait::wait_until;
 
-/// The realm of every test KDC.
+/// The realm of a test KDC, unless the test names another.
 pub const REALM: &str = "ROOKEEPER.TEST";
 
 /// The encryption types 18, 17, 20 and 19. New principals get a key of each.
@@ -24,6 +25,7 @@ const DEADLINE: Duration = Duration::from_secs(30);
 
 /// A running KDC, which is killed on drop. Its principals require pre-authentication.
 pub struct Kdc {
+    realm: &'static str,
     directory: TempDir,
     port: u16,
     process: Option<Child>,
@@ -32,7 +34,13 @@ pub struct Kdc {
 impl Kdc {
     /// Creates the realm and starts its KDC, on TCP and UDP.
     pub fn start() -> Result<Self> {
-        let mut kdc = Self { directory: TempDir::new()?, port: ports::free(1), process: None };
+        Self::start_realm(REALM)
+    }
+
+    /// Like [`Self::start`], for a realm of another name.
+    pub fn start_realm(realm: &'static str) -> Result<Self> {
+        let mut kdc =
+            Self { realm, directory: TempDir::new()?, port: ports::free(1), process: None };
         kdc.write_settings()?;
         kdc.run("sbin/kdb5_util", &["create", "-s", "-P", "master password"])?;
         kdc.resume()?;
@@ -40,11 +48,12 @@ impl Kdc {
     }
 
     fn write_settings(&self) -> Result<()> {
-        let (address, directory) =
-            (format!("127.0.0.1:{}", self.port), self.directory.path().display());
+        let realm = self.realm;
+        let address = self.address();
+        let directory = self.directory.path().display();
         let client = format!(
-            "[realms]\n{REALM} = {{\nkdc = {address}\n}}\n\
-             [libdefaults]\ndefault_realm = {REALM}\ndns_lookup_kdc = false\n\
+            "[realms]\n{realm} = {{\nkdc = {address}\n}}\n\
+             [libdefaults]\ndefault_realm = {realm}\ndns_lookup_kdc = false\n\
              dns_lookup_realm = false\ndns_canonicalize_hostname = false\nrdns = false\n\
              qualify_shortname = \"\"\n"
         );
@@ -53,7 +62,7 @@ impl Kdc {
         let plugins =
             plugins.into_iter().find(|folder| folder.is_dir()).context("no db2 plugin")?;
         let server = format!(
-            "[realms]\n{REALM} = {{\ndatabase_name = {directory}/db\n\
+            "[realms]\n{realm} = {{\ndatabase_name = {directory}/db\n\
              key_stash_file = {directory}/stash\nkdc_listen = {address}\n\
              kdc_tcp_listen = {address}\nmax_renewable_life = 1d\nsupported_enctypes = {}\n}}\n\
              [dbmodules]\ndb_module_dir = {}\n[logging]\ndefault = FILE:{directory}/kdc.log\n",
@@ -61,6 +70,11 @@ impl Kdc {
             plugins.display(),
         );
         Ok(fs::write(self.file("kdc.conf"), server)?)
+    }
+
+    /// The address of the KDC, for TCP and UDP.
+    pub fn address(&self) -> SocketAddr {
+        (Ipv4Addr::LOCALHOST, self.port).into()
     }
 
     /// Kills the KDC, and keeps its database.

@@ -2,6 +2,7 @@
 
 mod client_ports;
 mod client_sasl;
+mod kdc_topologies;
 mod kerberos;
 mod observer_master;
 mod our_client;
