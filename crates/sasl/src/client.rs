@@ -71,11 +71,27 @@ impl ClientLogin {
         }
     }
 
+    /// The DIGEST-MD5 user. With Kerberos, [`Self::observe_logins`] tells the principal.
+    pub fn digest_user(&self) -> Option<&str> {
+        match &*self.0 {
+            Credentials::Digest { user, .. } => Some(user),
+            Credentials::Kerberos(_) => None,
+        }
+    }
+
+    /// Has `observer` called after each attempt to get a ticket-granting ticket, with the principal
+    /// and whether there is a new ticket. It replaces an earlier observer, and must not block.
+    pub fn observe_logins(&self, observer: impl FnMut(&str, bool) + Send + 'static) {
+        if let Credentials::Kerberos(tickets) = &*self.0 {
+            tickets.observe(Box::new(observer));
+        }
+    }
+
     /// Starts the exchange of one connection, and returns its first token, which may be empty.
     /// `server` is the server's principal (see [`server_principal`]); DIGEST-MD5 ignores it.
     ///
-    /// **Blocks** with Kerberos, for up to 10 seconds, if it needs a new ticket from the KDC. It
-    /// renews tickets as they age, so a login stays usable without further calls.
+    /// **Blocks** with Kerberos if it needs a new ticket, for up to 10 seconds per request to a KDC.
+    /// It renews tickets as they age, so a login stays usable without further calls.
     pub fn initiator(&self, service: Service, server: &str) -> Result<(Initiator, Vec<u8>)> {
         let Credentials::Kerberos(tickets) = &*self.0 else {
             return Ok(self.start_digest(service));
@@ -100,7 +116,7 @@ impl ClientLogin {
     /// Obtains or renews the ticket-granting ticket, and the ticket for `server` if one is given.
     /// Returns the time until the next renewal is due, or `None` for DIGEST-MD5.
     ///
-    /// **Blocks** for up to 10 seconds.
+    /// **Blocks** for up to 10 seconds per request to a KDC.
     pub fn renew(&self, server: Option<&str>) -> Result<Option<Duration>> {
         let Credentials::Kerberos(tickets) = &*self.0 else { return Ok(None) };
         let ticket = server.map_or_else(|| tickets.log_in(), |server| tickets.fresh(server))?;

@@ -21,6 +21,7 @@ pub struct ServerLogin(Arc<Shared>);
 
 struct Shared {
     service: Service,
+    user: Option<String>,
     names: NameMapping,
     credentials: Credentials,
     config: Config,
@@ -63,7 +64,16 @@ impl ServerLogin {
         }
 
         let names = NameMapping::new(properties, config.default_realm())?;
-        Ok(Self(Arc::new(Shared { service, names, credentials, config })))
+        let user = match &credentials {
+            Credentials::Digest(_) => section.option("username").map(String::from),
+            Credentials::Kerberos(verifier) => Some(verifier.keytab().principal.to_string()),
+        };
+        Ok(Self(Arc::new(Shared { service, user, names, credentials, config })))
+    }
+
+    /// The server's own name: its whole principal, or the `username` of a DIGEST-MD5 section.
+    pub fn user(&self) -> Option<&str> {
+        self.0.user.as_deref()
     }
 
     /// The only mechanism that this login accepts.
@@ -82,7 +92,7 @@ impl ServerLogin {
     /// Gets a ticket for the server's own principal, and presents it as a client would. Only that
     /// shows whether the keytab has the key that the KDC uses. Returns `None` for DIGEST-MD5.
     ///
-    /// **Blocks** for up to 10 seconds.
+    /// **Blocks** for up to 10 seconds per request to a KDC.
     pub fn try_own_ticket(&self) -> Option<OwnTicket> {
         let Credentials::Kerberos(verifier) = &self.0.credentials else { return None };
         let keytab = verifier.keytab();

@@ -17,6 +17,9 @@ use super::transport::Transport;
 use crate::jaas::Module;
 use crate::{Error, Properties, Result, Service, bail, is_true};
 
+/// Is called with the principal and the success of each attempt to get a ticket-granting ticket.
+pub(crate) type LoginObserver = Box<dyn FnMut(&str, bool) + Send>;
+
 /// The credentials of a `Krb5LoginModule`, and the tickets that they have earned.
 pub(crate) struct Tickets {
     config: Config,
@@ -29,6 +32,7 @@ pub(crate) struct Tickets {
     canonicalizes: bool,
     server_realm: Option<String>,
     tgt: Mutex<Option<Credential>>,
+    observer: Mutex<Option<LoginObserver>>,
     /// Service tickets, by the name that the caller gave.
     services: Mutex<BTreeMap<String, ServiceTicket>>,
 }
@@ -66,6 +70,7 @@ impl Tickets {
             server_realm: properties("zookeeper.server.realm"),
             transport: Transport::default(),
             tgt: Mutex::default(),
+            observer: Mutex::default(),
             services: Mutex::default(),
             config,
         };
@@ -81,6 +86,10 @@ impl Tickets {
         };
         tickets.config.kdcs(&realm)?;
         Ok(tickets)
+    }
+
+    pub(crate) fn observe(&self, observer: LoginObserver) {
+        *lock(&self.observer) = Some(observer);
     }
 
     /// The stored ticket for `server`, unless it has expired.
@@ -142,6 +151,7 @@ impl Tickets {
     ) -> Option<Credential> {
         let cached = self.read_cache().ok().filter(|it| it.key.bytes() != refused.key.bytes())?;
         let ticket = kdc.service_ticket(&cached, server).ok()?;
+        self.report_login(Some(&cached.client), true);
         *lock(&self.tgt) = Some(cached);
         Some(ticket)
     }
@@ -161,6 +171,26 @@ impl Tickets {
             return Ok(tgt);
         }
 
+        let result = self.replace_tgt(kdc, stored.clone());
+
+        // Falling back on the stored ticket is a failure too.
+        let tgt = result.as_ref().ok();
+        let old_key = stored.as_ref().map(|old| old.key.bytes());
+        let is_new = tgt.is_some_and(|tgt| Some(tgt.key.bytes()) != old_key);
+        self.report_login(tgt.map(|tgt| &tgt.client), is_new);
+        result
+    }
+
+    /// Tells the observer of an attempt. Without a ticket, the principal is the configured one.
+    fn report_login(&self, client: Option<&Principal>, has_succeeded: bool) {
+        let client = client.or(self.client.as_ref());
+        if let (Some(observer), Some(client)) = (&mut *lock(&self.observer), client) {
+            observer(&client.to_string(), has_succeeded);
+        }
+    }
+
+    /// Gets a ticket-granting ticket from the cache or the KDC, or else keeps the `stored` one.
+    fn replace_tgt(&self, kdc: &Kdc<'_>, stored: Option<Credential>) -> Result<Credential> {
         let cached = self.read_cache();
         let best = stored.into_iter().chain(cached.clone()).max_by_key(|tgt| tgt.end);
         let tgt = match (best, &self.keytab) {

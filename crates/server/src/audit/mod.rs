@@ -9,6 +9,7 @@
 //!   and a line in its place says how many were (C-115).
 //! - Each write has its lines, also if its client has disconnected or its outcome is unknown.
 
+mod logins;
 mod output;
 mod queue;
 mod record;
@@ -19,7 +20,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sasl::ClientLogin;
 
+use self::logins::KerberosLogins;
 use self::output::Output;
 use self::queue::RecordQueue;
 use self::record::{Actor, Event, Record, Verdict};
@@ -50,6 +53,22 @@ impl AuditLog {
         std::thread::Builder::new().name("audit".into()).spawn(move || output.run(&records))?;
         let tracker = Arc::new(Mutex::new(Tracker::new(queue.clone(), bytes_max)));
         Ok(AuditLog { queue, tracker })
+    }
+
+    /// Records that the server has loaded the credentials of a JAAS section.
+    pub(crate) fn record_login(&self, user: &str) {
+        self.queue.push(logins::record(user, logins::LOGIN, true));
+    }
+
+    /// Records the ticket-granting tickets that `login` gets, or fails to get, from now on.
+    pub(crate) fn observe_logins(&self, login: &ClientLogin) {
+        let queue = self.queue.clone();
+        let mut logins = KerberosLogins::default();
+        login.observe_logins(move |principal, has_succeeded| {
+            if let Some(operation) = logins.handle_attempt(has_succeeded) {
+                queue.push(logins::record(principal, operation, has_succeeded));
+            }
+        });
     }
 
     pub(crate) fn record_start(&self, has_started: bool) {

@@ -32,6 +32,8 @@ pub(super) enum Actor {
     Client(SessionId, Arc<[Id<'static>]>),
     /// The server, for a session or for itself.
     Server(Option<SessionId>),
+    /// The server, under the name of one of its JAAS logins.
+    Login(Arc<str>),
 }
 
 impl Actor {
@@ -39,7 +41,7 @@ impl Actor {
     pub(super) fn bytes(&self) -> usize {
         match self {
             Actor::Client(_, identities) => identities.iter().map(|it| it.name().len()).sum(),
-            Actor::Server(_) => 0,
+            Actor::Server(_) | Actor::Login(_) => 0,
         }
     }
 
@@ -173,6 +175,7 @@ impl Record {
     pub(super) fn fields(&self, server_user: &str) -> String {
         let (session, user, ip) = match &self.actor {
             Actor::Server(session) => (*session, escape(server_user), None),
+            Actor::Login(user) => (None, escape(user), None),
             Actor::Client(session, identities) => {
                 let users: Vec<String> = identities.iter().filter_map(user_name).collect();
                 let address = identities.iter().find(|identity| identity.scheme() == "ip");

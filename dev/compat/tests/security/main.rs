@@ -4,6 +4,7 @@ mod client_ports;
 mod client_sasl;
 mod kdc_topologies;
 mod kerberos;
+mod login_audit;
 mod observer_master;
 mod our_client;
 mod pointer_names;
