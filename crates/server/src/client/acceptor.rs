@@ -279,8 +279,9 @@ pub(crate) async fn serve_clients(
                 let services = services.clone();
                 let metrics = metrics.clone();
                 tokio::task::spawn_local(async move {
+                    let handshake = secure.establish(socket, peer, &services, &metrics);
                     let established = tokio::select! {
-                        established = secure.establish(socket, peer, &services, &metrics) => established,
+                        established = handshake => established,
                         () = port.wait_until_dropped() => None,
                     };
                     if let Some(transport) = established {

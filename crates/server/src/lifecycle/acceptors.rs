@@ -170,7 +170,7 @@ impl MemberPorts {
         for address in shared.iter().filter(|it| !self.shared.contains(it)) {
             tracing::info!(
                 %address,
-                "another member has this quorum address too; it is open only while this server leads"
+                "another member has this quorum address too; it opens only while this one leads"
             );
         }
 

@@ -101,7 +101,8 @@ impl<A: Acceptors> ListenerSet<A> {
         self.close_former(is_unwanted).await;
     }
 
-    /// Moves to the wanted addresses, and retries with a backoff until all are bound. Once `changed` completes, returns its result.
+    /// Moves to the wanted addresses, and retries with a backoff until all are bound. Once
+    /// `changed` completes, returns its result.
     pub(super) async fn keep_until<T>(
         &mut self,
         wanted: &[Binding],

@@ -16,18 +16,22 @@ fn wait_for_listeners(ensemble: &Ensemble, expected: &[Id]) -> Result<()> {
     })
 }
 
-/// Kills the leader and starts it again, twice.
+/// Kills the leader, waits for a write through each other member, and starts it again. Returns it.
+fn replace_leader(ensemble: &mut Ensemble) -> Result<Id> {
+    let ids = ensemble.leader_first()?;
+    wait_for_listeners(ensemble, &ids[..1])?;
+
+    ensemble.kill(&ids[..1])?;
+    ids[1..].iter().try_for_each(|id| ensemble.wait_for_write(*id))?;
+
+    ensemble.respawn(&ids[..1])?;
+    ensemble.wait_until_serving(&ids)?;
+    Ok(ids[0])
+}
+
 fn survive_kills(ensemble: &mut Ensemble) -> Result<()> {
-    for _ in 0..2 {
-        let ids = ensemble.leader_first()?;
-        wait_for_listeners(ensemble, &ids[..1])?;
-
-        ensemble.kill(&ids[..1])?;
-        ids[1..].iter().try_for_each(|id| ensemble.wait_for_write(*id))?;
-
-        ensemble.respawn(&ids[..1])?;
-        ensemble.wait_until_serving(&ids)?;
-    }
+    replace_leader(ensemble)?;
+    replace_leader(ensemble)?;
     ensemble.assert_same_tree(&ensemble.ids())
 }
 
@@ -36,15 +40,18 @@ fn members_with_one_quorum_port_survive_the_leaders_kill() -> Result<()> {
     survive_kills(&mut Ensemble::of(&ours(4)).observers(1).shared_quorum_port().start()?)
 }
 
+/// Among equal histories the highest id wins, so the leadership passes between servers 2 and 3.
 #[test]
 fn java_members_share_the_port_in_any_role() -> Result<()> {
-    let newest = Kind::Java(Release::V3_10);
-    for kinds in
-        [[JAVA, Kind::rookeeper(), newest.clone()], [Kind::rookeeper(), newest, Kind::rookeeper()]]
-    {
-        survive_kills(&mut Ensemble::of(&kinds).shared_quorum_port().start()?)?;
+    let kinds = [JAVA, Kind::rookeeper(), Kind::Java(Release::V3_10)];
+    let mut ensemble = Ensemble::of(&kinds).shared_quorum_port().start()?;
+
+    let mut killed = Vec::new();
+    while !killed.contains(&2) || killed.iter().all(|id| *id == 2) {
+        ensure!(killed.len() < 10, "only one kind has led: {killed:?}");
+        killed.push(replace_leader(&mut ensemble)?);
     }
-    Ok(())
+    ensemble.assert_same_tree(&[1, 2, 3])
 }
 
 #[test]
