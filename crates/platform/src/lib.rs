@@ -7,7 +7,7 @@
 //! # Modules
 //! - `file/`: durable replacement, identity, permissions and positioned I/O.
 //! - `process/`: this process, its children, and other processes.
-//! - `dns`: the records that the standard library cannot look up.
+//! - `dns/`: the records that the standard library cannot look up, and the answers of slow lookups.
 //! - `host`, `memory`: the machine, the user, and the memory limit.
 //! - `socket`, `local_socket`: options that tokio lacks, and Unix sockets that name their peer.
 //! - `signal`, `terminal`: signals and the standard streams.
@@ -35,7 +35,8 @@ const OUTSIDE_LINUX: &[&str] = &[
     "a peer or a delayed client that vanishes is noticed only by keepalives and timeouts",
     "on an overloaded machine, a busy leader may be taken for a stalled one",
     "freed memory may still count toward rookeeper.memoryLimit, and envi shows no free memory",
-    "KDCs are not looked up in DNS, and only the first PTR name of an address counts",
+    "SRV records are not looked up, for KDCs or dns-srv://, and only the first PTR name of an \
+     address counts",
     "`rookeeper bench`, the image's programs and systemd need Linux",
 ];
 

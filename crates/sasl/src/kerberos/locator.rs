@@ -1,5 +1,7 @@
 //! Finds the KDCs of a realm.
 
+use platform::dns::{self, Scope};
+
 use super::config::Config;
 use crate::{Error, Result, bail};
 
@@ -10,16 +12,21 @@ pub(super) fn find_kdcs(config: &Config, realm: &str) -> Result<Vec<String>> {
         return Ok(listed.into_iter().map(String::from).collect());
     }
 
-    let unlisted = format!("krb5.conf names no kdc for realm {realm}");
+    // `_udp` and `_tcp` may be zones of their own, so one can fail while the other answers.
+    let mut failure = None;
     for protocol in ["udp", "tcp"] {
-        let found = platform::dns::services(&format!("_kerberos._{protocol}.{realm}"));
-        let found = found.map_err(|error| {
-            Error::transient(format!("{unlisted}, and its SRV lookup failed: {error}"))
-        })?;
-
-        if !found.is_empty() {
-            return Ok(found.iter().map(|(host, port)| format!("{host}:{port}")).collect());
+        match dns::services(&format!("_kerberos._{protocol}.{realm}"), Scope::Exact) {
+            Ok(found) if found.is_empty() => {}
+            Ok(found) => {
+                return Ok(found.iter().map(|(host, port)| format!("{host}:{port}")).collect());
+            }
+            Err(error) => failure = Some(error),
         }
+    }
+
+    let unlisted = format!("krb5.conf names no kdc for realm {realm}");
+    if let Some(error) = failure {
+        return Err(Error::transient(format!("{unlisted}, and its SRV lookup failed: {error}")));
     }
     bail!("{unlisted}, and DNS has no SRV record _kerberos._udp.{realm}")
 }

@@ -1,19 +1,72 @@
-//! The DNS records that `getaddrinfo` and `getnameinfo` do not return. They come from the system's
-//! resolver, with its servers and timeouts, so each lookup blocks.
+//! Addresses, and the DNS records that `getaddrinfo` and `getnameinfo` do not return. They come from
+//! the system's resolver, with its servers and timeouts, so each lookup blocks.
+
+mod slow_answers;
 
 use std::cmp::Reverse;
-use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::{fs, io};
 
 use simple_dns::rdata::RData;
 use simple_dns::{Packet, TYPE};
 
-/// The host and port of each SRV record of `name`, the preferred ones first.
+pub use self::slow_answers::SlowAnswers;
+
+/// The host and port of an SRV record.
+pub type Target = (String, u16);
+
+/// Which names a lookup tries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Scope {
+    /// Only the given name.
+    Exact,
+    /// Also the name in each search domain, as for a host.
+    SearchDomains,
+}
+
+/// The addresses of a host. A slow answer is reused for a while.
+///
+/// # Errors
+/// Returns an error if the name does not resolve.
+pub fn addresses(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    static ANSWERS: SlowAnswers<Target, Vec<SocketAddr>> = SlowAnswers::new();
+
+    ANSWERS.get_or((host.to_owned(), port), || Ok((host, port).to_socket_addrs()?.collect()))
+}
+
+/// The target of each SRV record of `name`, the preferred ones first. A slow answer is reused for a
+/// while.
+///
+/// A host ends with a dot, unless `/etc/hosts` lists it. Without the dot, a wildcard in a search
+/// domain could answer for it.
 ///
 /// # Errors
 /// Returns an error if no name server answers. A name without such records is no error.
-pub fn services(name: &str) -> io::Result<Vec<(String, u16)>> {
-    query(name, TYPE::SRV)?.map_or(Ok(Vec::new()), |reply| parse_services(&reply))
+pub fn services(name: &str, scope: Scope) -> io::Result<Vec<Target>> {
+    static ANSWERS: SlowAnswers<(String, Scope), Vec<Target>> = SlowAnswers::new();
+
+    let look_up = |scope| {
+        query(name, TYPE::SRV, scope)?.map_or(Ok(Vec::new()), |reply| parse_services(&reply))
+    };
+    let mut targets = ANSWERS.get_or((name.to_owned(), scope), || match look_up(scope)? {
+        // A wildcard alias in a search domain ends the search, and any wildcard hides a failure.
+        found if found.is_empty() && scope == Scope::SearchDomains => look_up(Scope::Exact),
+        found => Ok(found),
+    })?;
+
+    // The C library finds no name with a final dot in this file.
+    let hosts = fs::read("/etc/hosts").unwrap_or_default();
+    let hosts = String::from_utf8_lossy(&hosts);
+    for (host, _) in targets.iter_mut().filter(|(host, _)| !lists_host(&hosts, host)) {
+        host.push('.');
+    }
+    Ok(targets)
+}
+
+fn lists_host(hosts_file: &str, host: &str) -> bool {
+    let entries = hosts_file.lines().filter_map(|line| line.split('#').next());
+    let mut names = entries.flat_map(|entry| entry.split_whitespace().skip(1));
+    names.any(|name| name.eq_ignore_ascii_case(host))
 }
 
 /// All PTR names of an address. The owner of the address chooses them.
@@ -21,7 +74,9 @@ pub fn services(name: &str) -> io::Result<Vec<(String, u16)>> {
 /// # Errors
 /// Those of [`services`].
 pub fn pointer_names(address: IpAddr) -> io::Result<Vec<String>> {
-    let Some(reply) = query(&reverse_name(address), TYPE::PTR)? else { return Ok(Vec::new()) };
+    let Some(reply) = query(&reverse_name(address), TYPE::PTR, Scope::Exact)? else {
+        return Ok(Vec::new());
+    };
     let answers = Packet::parse(&reply).map_err(io::Error::other)?.answers;
 
     let name = |data: &RData<'_>| match data {
@@ -31,7 +86,7 @@ pub fn pointer_names(address: IpAddr) -> io::Result<Vec<String>> {
     Ok(answers.iter().filter_map(|answer| name(&answer.rdata)).collect())
 }
 
-fn parse_services(reply: &[u8]) -> io::Result<Vec<(String, u16)>> {
+fn parse_services(reply: &[u8]) -> io::Result<Vec<Target>> {
     let answers = Packet::parse(reply).map_err(io::Error::other)?.answers;
     let mut records = Vec::from_iter(answers.iter().filter_map(|answer| match &answer.rdata {
         RData::SRV(record) => Some(record),
@@ -41,9 +96,10 @@ fn parse_services(reply: &[u8]) -> io::Result<Vec<(String, u16)>> {
     // The sort is stable, so a name server that rotates its records still spreads the load.
     records.sort_by_key(|record| (record.priority, Reverse(record.weight)));
 
-    // The root as the target means that the service is not offered (RFC 2782).
+    // The root as the target means that the service is not offered (RFC 2782). Nothing can
+    // listen on port 0.
     let targets = records.iter().map(|record| (record.target.to_string(), record.port));
-    Ok(targets.filter(|(host, _)| !host.is_empty()).collect())
+    Ok(targets.filter(|(host, port)| !host.is_empty() && *port != 0).collect())
 }
 
 fn reverse_name(address: IpAddr) -> String {
@@ -61,11 +117,11 @@ fn reverse_name(address: IpAddr) -> String {
 }
 
 /// Returns the reply, or `None` if the name has no such record.
-fn query(name: &str, kind: TYPE) -> io::Result<Option<Vec<u8>>> {
+fn query(name: &str, kind: TYPE, scope: Scope) -> io::Result<Option<Vec<u8>>> {
     cfg_select! {
-        linux => resolver::query(name, kind.into()),
+        linux => resolver::query(name, kind.into(), scope),
         _ => {
-            let _ = (name, kind);
+            let _ = (name, kind, scope);
             Err(io::Error::new(io::ErrorKind::Unsupported, "such lookups need Linux"))
         }
     }
@@ -74,9 +130,11 @@ fn query(name: &str, kind: TYPE) -> io::Result<Option<Vec<u8>>> {
 #[cfg(linux)]
 #[allow(unsafe_code, reason = "only the C library has the system's resolver")]
 mod resolver {
-    use std::ffi::{CString, c_char, c_int, c_void};
+    use std::ffi::{CStr, CString, c_char, c_int, c_void};
     use std::sync::LazyLock;
     use std::{io, mem};
+
+    use super::Scope;
 
     const CLASS_INTERNET: c_int = 1;
 
@@ -90,23 +148,31 @@ mod resolver {
         safe fn __h_errno_location() -> *mut c_int;
     }
 
-    /// glibc 2.34 renamed this function and moved it, so no one symbol links with every version.
-    static RES_QUERY: LazyLock<Option<ResQuery>> = LazyLock::new(|| {
+    static RES_QUERY: LazyLock<Option<ResQuery>> =
+        LazyLock::new(|| find_function([c"res_query", c"__res_query"]));
+    static RES_SEARCH: LazyLock<Option<ResQuery>> =
+        LazyLock::new(|| find_function([c"res_search", c"__res_search"]));
+
+    /// glibc 2.34 renamed these functions and moved them, so no one symbol links with every version.
+    fn find_function(names: [&CStr; 2]) -> Option<ResQuery> {
         // SAFETY: the name ends with a NUL. If the library is missing, the null handle makes
         // `dlsym` search those that are loaded.
         let library = unsafe { libc::dlopen(c"libresolv.so.2".as_ptr(), libc::RTLD_NOW) };
 
         // SAFETY: the handle is never closed, and the names end with a NUL.
-        let symbols = [c"res_query", c"__res_query"]
-            .map(|name| unsafe { libc::dlsym(library, name.as_ptr()) });
+        let symbols = names.map(|name| unsafe { libc::dlsym(library, name.as_ptr()) });
         let symbol = symbols.into_iter().find(|symbol| !symbol.is_null())?;
 
-        // SAFETY: both names stand for the function of `<resolv.h>`, which has this type.
+        // SAFETY: `res_query` and `res_search` of `<resolv.h>` have this type, under both names.
         Some(unsafe { mem::transmute::<*mut c_void, ResQuery>(symbol) })
-    });
+    }
 
-    pub(super) fn query(name: &str, kind: u16) -> io::Result<Option<Vec<u8>>> {
-        let res_query = RES_QUERY.ok_or_else(|| io::Error::other("libresolv is missing"))?;
+    pub(super) fn query(name: &str, kind: u16, scope: Scope) -> io::Result<Option<Vec<u8>>> {
+        let function = match scope {
+            Scope::Exact => *RES_QUERY,
+            Scope::SearchDomains => *RES_SEARCH,
+        };
+        let res_query = function.ok_or_else(|| io::Error::other("libresolv is missing"))?;
         let name = CString::new(name)?;
         let mut reply = vec![0; usize::from(u16::MAX)];
 
@@ -148,6 +214,13 @@ mod tests {
         let services = parse_services(&reply.build_bytes_vec_compressed().unwrap()).unwrap();
         assert_eq!(services, ["a.x", "b.x", "c.x"].map(|host| (host.to_owned(), 88)));
         assert!(parse_services(b"short").is_err());
+    }
+
+    #[test]
+    fn a_hosts_file_lists_names_but_not_comments() {
+        let file = "10.0.0.1 a.x\tB.x # c.x\n#10.0.0.2 d.x\n";
+        let listed = ["a.x", "b.x", "c.x", "d.x", "a"].map(|host| lists_host(file, host));
+        assert_eq!(listed, [true, true, false, false, false]);
     }
 
     #[test]
