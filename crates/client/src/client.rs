@@ -50,6 +50,10 @@ impl Client {
     /// `servers` is a ZooKeeper connect string: `host:port,host:port`, optionally followed by a
     /// chroot path that all other paths are relative to. The default port is 2181.
     ///
+    /// `dns-srv://name`, also with an optional chroot, takes the servers from the SRV records of the
+    /// name, whatever their priority and weight. It needs Linux, and always uses the system's
+    /// resolver. See [`ClientBuilder::srv_refresh_interval`].
+    ///
     /// # Examples
     /// ```no_run
     /// # async fn example() -> Result<(), rookeeper_client::ConnectError> {

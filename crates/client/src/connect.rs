@@ -9,7 +9,7 @@ use std::time::Duration;
 use session::{Session, Settings};
 use wire::Limits;
 
-use crate::address::{self, AddressError, Server};
+use crate::address::{self, AddressError, Server, Source};
 use crate::client::Client;
 use crate::driver::Driver;
 use crate::ensemble::tracker::{self, LastServers};
@@ -17,6 +17,7 @@ use crate::error::{RequestError, SessionEnd};
 use crate::runtime::{BoxFuture, Runtime, Tokio};
 use crate::security::Security;
 use crate::shared::Shared;
+use crate::srv;
 
 /// The default size limit of a reply. It fits the names of about ten million children. The input
 /// buffer grows only with the bytes received, so a high limit costs no memory.
@@ -26,7 +27,7 @@ const RESPONSE_BYTES_MAX: u32 = 256 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConnectError {
-    /// The connect string is invalid.
+    /// The connect string is invalid, or its SRV records were not found.
     #[error(transparent)]
     Address(#[from] AddressError),
     /// No server granted a session within the connect timeout.
@@ -78,7 +79,8 @@ pub struct ClientBuilder {
     response_bytes_max: u32,
     credentials: Vec<(String, Vec<u8>)>,
     security: Security,
-    runtime: Arc<dyn Runtime>,
+    /// `None` stands for [`Tokio`].
+    runtime: Option<Arc<dyn Runtime>>,
     /// Set if the client follows the ensemble's configuration.
     followed: Option<LastServers>,
 }
@@ -94,7 +96,7 @@ impl ClientBuilder {
             response_bytes_max: RESPONSE_BYTES_MAX,
             credentials: Vec::new(),
             security: Security::default(),
-            runtime: Arc::new(Tokio::default()),
+            runtime: None,
             followed: None,
         }
     }
@@ -142,6 +144,16 @@ impl ClientBuilder {
         self
     }
 
+    /// Sets the time between lookups of a `dns-srv://` name. The default is 60 seconds, and zero
+    /// turns the refresh off.
+    ///
+    /// A changed list takes effect when the session next needs a server. If a lookup fails or finds
+    /// no records, the list stays.
+    pub fn srv_refresh_interval(mut self, interval: Duration) -> ClientBuilder {
+        self.security.dns.srv_refresh_interval = Some(interval);
+        self
+    }
+
     /// The size limit of a reply in bytes, like `jute.maxbuffer` in ZooKeeper's Java client. The
     /// default is 256 MiB.
     pub fn response_bytes_max(mut self, bytes: u32) -> ClientBuilder {
@@ -172,32 +184,64 @@ impl ClientBuilder {
         self
     }
 
-    /// Replaces the TLS and SASL settings with those from the Java client's properties.
-    pub fn security(mut self, security: Security) -> ClientBuilder {
+    /// Replaces the TLS and SASL settings with those from the Java client's properties. Their
+    /// DNS settings apply too.
+    pub fn security(mut self, mut security: Security) -> ClientBuilder {
+        let interval = &mut security.dns.srv_refresh_interval;
+        *interval = interval.or(self.security.dns.srv_refresh_interval);
+
         self.security = security;
         self
     }
 
     /// Replaces Tokio as the source of connections, time, tasks and randomness.
     pub fn runtime(mut self, runtime: Arc<dyn Runtime>) -> ClientBuilder {
-        self.runtime = runtime;
+        self.runtime = Some(runtime);
         self
     }
 
-    /// Returns the servers in the connect string.
+    /// Returns the servers in the connect string. One with `dns-srv://` lists none; see
+    /// [`find_servers`](Self::find_servers).
     ///
     /// # Errors
     /// Returns an error if the connect string is invalid.
     pub fn servers(&self) -> Result<Vec<Server>, AddressError> {
-        address::parse(&self.servers).map(|(servers, _)| servers)
+        match address::parse(&self.servers)?.0 {
+            Source::Listed(servers) => Ok(servers),
+            Source::Srv(_) => Ok(Vec::new()),
+        }
+    }
+
+    /// Returns the servers that the connect string stands for, of which there is at least one. With
+    /// `dns-srv://`, this blocks while the system's resolver looks them up.
+    ///
+    /// # Errors
+    /// Returns an error if the connect string is invalid, or its SRV records are not found.
+    pub fn find_servers(&self) -> Result<Vec<Server>, AddressError> {
+        match address::parse(&self.servers)?.0 {
+            Source::Listed(servers) => Ok(servers),
+            Source::Srv(name) => srv::look_up_blocking(&name),
+        }
     }
 
     /// Returns the client immediately and connects in the background.
     ///
+    /// A `dns-srv://` name is looked up until it has records. Meanwhile,
+    /// [`Client::last_connect_error`] has the reason.
+    ///
     /// # Errors
     /// Returns an error if the connect string is invalid.
     pub fn start(self) -> Result<Client, AddressError> {
-        let (mut servers, chroot) = address::parse(&self.servers)?;
+        self.start_with(None)
+    }
+
+    /// `found` is the result of the SRV lookup, if that has been made.
+    fn start_with(self, found: Option<Vec<Server>>) -> Result<Client, AddressError> {
+        let (source, chroot) = address::parse(&self.servers)?;
+        let mut servers = match &source {
+            Source::Listed(servers) => servers.clone(),
+            Source::Srv(_) => found.clone().unwrap_or_default(),
+        };
         if let Some(last) = &self.followed {
             last.add_to(&mut servers);
         }
@@ -213,7 +257,7 @@ impl ClientBuilder {
             limits: Limits::new(self.response_bytes_max, self.response_bytes_max),
         };
 
-        let runtime = self.runtime;
+        let runtime = self.chosen_runtime();
         let now_ms = i64::try_from(runtime.now().as_millis()).unwrap_or(i64::MAX);
         let mut session = Session::new(settings, runtime.random(), now_ms);
         session.adapt_to_old_servers();
@@ -230,16 +274,37 @@ impl ClientBuilder {
         shared.runtime.spawn(Box::pin(Driver::new(shared.clone())));
 
         let client = Client::new(shared);
+        if let Source::Srv(name) = source {
+            srv::follow(&client, name, found);
+        }
         if let Some(last) = self.followed {
             client.runtime().spawn(Box::pin(tracker::run(client.unowned(), last)));
         }
         Ok(client)
     }
 
+    fn chosen_runtime(&self) -> Arc<dyn Runtime> {
+        let tokio = || Arc::new(Tokio::new(self.security.dns.keeps_address_order)) as _;
+        self.runtime.clone().unwrap_or_else(tokio)
+    }
+
+    /// Looks up the servers of a `dns-srv://` name, within the connect timeout.
+    async fn look_up_srv(&self) -> Result<Option<Vec<Server>>, AddressError> {
+        let (Source::Srv(name), _) = address::parse(&self.servers)? else { return Ok(None) };
+        let timeout = self.chosen_runtime().sleep(self.connect_timeout);
+
+        tokio::select! {
+            biased;
+            found = srv::look_up(&name) => found.map(Some),
+            () = timeout => Err(srv::lookup_error(&name, &"timed out")),
+        }
+    }
+
     async fn connect(self) -> Result<Client, ConnectError> {
         let servers = self.servers.clone();
         let timeout = self.connect_timeout;
-        let client = self.start()?;
+        let found = self.look_up_srv().await?;
+        let client = self.start_with(found)?;
 
         match client.wait_until_connected(timeout).await {
             Ok(()) => Ok(client),

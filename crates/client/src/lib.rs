@@ -65,6 +65,7 @@
 // - `watch`, `status`: streams of watch events and of session states.
 // - `runtime`: the source of connections, time, tasks and randomness.
 // - `security/`: TLS and SASL, as cargo features. Their blocking work runs on separate threads.
+// - `srv`: looks up the servers of `dns-srv://`, and has the task that refreshes them.
 // - `ensemble/`: parses `/zookeeper/config`, and has the task that follows it.
 
 mod address;
@@ -83,6 +84,7 @@ mod runtime;
 mod security;
 mod server_list;
 mod shared;
+mod srv;
 mod status;
 mod watch;
 

@@ -10,9 +10,9 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::runtime::Handle;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, spawn_blocking};
 
 use crate::address::Server;
 
@@ -65,6 +65,14 @@ pub trait Runtime: Send + Sync + 'static {
 #[derive(Debug, Default)]
 pub struct Tokio {
     last: Mutex<Option<Handle>>,
+    /// True if the addresses of a name are tried in the resolver's order, and not from a random one.
+    keeps_address_order: bool,
+}
+
+impl Tokio {
+    pub(crate) fn new(keeps_address_order: bool) -> Tokio {
+        Tokio { last: Mutex::default(), keeps_address_order }
+    }
 }
 
 impl Runtime for Tokio {
@@ -75,10 +83,10 @@ impl Runtime for Tokio {
 
     fn connect_with_peer(&self, server: &Server) -> BoxFuture<'static, io::Result<PeerConnection>> {
         let Server { host, port } = server.clone();
-        let first = usize::try_from(self.random() >> 32).unwrap_or(0);
+        let random = usize::try_from(self.random() >> 32).unwrap_or(0);
+        let first = if self.keeps_address_order { 0 } else { random };
         Box::pin(async move {
-            let mut addresses: Vec<_> =
-                lookup_host((base::resolvable_host(&host), port)).await?.collect();
+            let mut addresses = resolve(base::resolvable_host(&host), port).await?;
             order_addresses(&mut addresses, first);
             let socket = connect_to_any(addresses).await?;
             socket.set_nodelay(true)?;
@@ -117,6 +125,25 @@ impl Runtime for Tokio {
         // Each `RandomState` has different random keys.
         RandomState::new().build_hasher().finish()
     }
+}
+
+/// Runs `work` on a new thread, which works with any [`Runtime`].
+pub(crate) async fn unblock<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<T> {
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    let thread = std::thread::Builder::new().name("zk-handshake".to_owned());
+    thread.spawn(move || drop(sender.send(work())))?;
+    receiver.await.map_err(io::Error::other)
+}
+
+/// A lookup goes on if its connection attempt times out, and its answer then serves the next one.
+async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+    if let Ok(address) = host.parse() {
+        return Ok(vec![SocketAddr::new(address, port)]);
+    }
+    let host = host.to_owned();
+    spawn_blocking(move || platform::dns::addresses(&host, port)).await?
 }
 
 /// Puts IPv4 first, as Java does and as `ip` ACLs expect. Within the first family, `random` spreads

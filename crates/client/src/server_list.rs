@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::address::{self, AddressError, Server};
+use formats::connect_string::split_chroot;
+
+use crate::address::{self, AddressError, Server, Source};
 use crate::client::Client;
+use crate::srv;
 
 /// The addresses behind the session's server numbers. A number is never reused, so a late probe
 /// cannot be taken for another server's.
@@ -11,11 +14,24 @@ use crate::client::Client;
 pub(crate) struct ServerList {
     by_number: BTreeMap<usize, Server>,
     next_number: usize,
+    /// Grows with each connect string, so that the SRV records of an earlier one stop counting.
+    generation: u64,
 }
 
 impl ServerList {
+    /// Without `servers`, the session waits for a server 0 that has no address.
     pub(crate) fn new(servers: Vec<Server>) -> ServerList {
-        ServerList { next_number: servers.len(), by_number: (0..).zip(servers).collect() }
+        let next_number = servers.len().max(1);
+        ServerList { next_number, by_number: (0..).zip(servers).collect(), generation: 0 }
+    }
+
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    pub(crate) fn next_generation(&mut self) -> u64 {
+        self.generation += 1;
+        self.generation
     }
 
     pub(crate) fn get(&self, number: usize) -> Option<Server> {
@@ -37,7 +53,8 @@ impl ServerList {
 }
 
 impl Client {
-    /// Returns the servers that the session may connect to.
+    /// Returns the servers that the session may connect to. With `dns-srv://` there are none until
+    /// the first lookup has succeeded.
     #[must_use]
     pub fn servers(&self) -> Vec<Server> {
         self.shared().core().servers.by_number.values().cloned().collect()
@@ -61,6 +78,9 @@ impl Client {
     /// [`State::Suspended`](crate::State::Suspended). It waits up to a second for the replies in
     /// flight, and later requests go to the new server.
     ///
+    /// With `dns-srv://`, the list is replaced in the background, once a lookup has succeeded. The
+    /// SRV records of an earlier connect string are no longer followed.
+    ///
     /// # Examples
     /// ```no_run
     /// # fn example(client: rookeeper_client::Client) -> Result<(), rookeeper_client::AddressError> {
@@ -72,11 +92,19 @@ impl Client {
     /// Returns an error, and keeps the list, if the connect string is invalid or names another
     /// chroot. It need not repeat the session's chroot.
     pub fn update_servers(&self, servers: &str) -> Result<(), AddressError> {
-        let (list, chroot) = address::parse(servers)?;
-        if servers.contains('/') && chroot != self.shared().chroot {
+        let (source, chroot) = address::parse(servers)?;
+        let has_chroot = !split_chroot(servers).1.is_empty();
+        if has_chroot && chroot != self.shared().chroot {
             return Err(AddressError::ChrootChanged);
         }
-        self.shared().update_servers(&list);
+
+        match source {
+            Source::Listed(list) => {
+                self.shared().core().servers.next_generation();
+                self.shared().update_servers(&list);
+            }
+            Source::Srv(name) => srv::follow(self, name, None),
+        }
         Ok(())
     }
 }
@@ -87,7 +115,7 @@ mod tests {
 
     #[test]
     fn remaining_servers_keep_their_numbers() {
-        let servers = |text| address::parse(text).unwrap().0;
+        let servers = |text| address::parse_list(text).unwrap();
         let mut list = ServerList::new(servers("a,b,c"));
         assert_eq!(list.replace(&servers("d,b,d")), [1, 3]);
         assert_eq!(list.replace(&servers("a,d")), [3, 4]);

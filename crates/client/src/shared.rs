@@ -136,8 +136,17 @@ impl Shared {
 
     /// Replaces the server list, which may move the session.
     pub(crate) fn update_servers(&self, servers: &[Server]) {
+        self.update_servers_of(None, servers);
+    }
+
+    /// Replaces the server list, unless a later connect string has replaced that of `generation`.
+    pub(crate) fn update_servers_of(&self, generation: Option<u64>, servers: &[Server]) {
         let now_ms = self.now_ms();
         let mut core = self.core();
+        if generation.is_some_and(|it| it != core.servers.generation()) {
+            return;
+        }
+
         let numbers = core.servers.replace(servers);
         core.session.update_servers(now_ms, &numbers);
         unlock_and_wake(core);

@@ -1,5 +1,6 @@
 //! The text formats of Java and ZooKeeper that the server, the client and the commands share.
 //!
+//! - `connect_string`: separates the servers from the chroot.
 //! - `properties`, `number`, `server_line`: Java's properties and numbers, and `server.N` lines.
 //! - `text`: the encodings in which editors save files.
 //! - `escape`, `secrets`: make text safe to show, without control characters or passwords.
@@ -9,6 +10,7 @@
 
 extern crate alloc;
 
+pub mod connect_string;
 pub mod escape;
 pub mod number;
 pub mod properties;

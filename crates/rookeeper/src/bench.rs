@@ -17,6 +17,7 @@ use bench::{
 };
 use cli::common::connection::ConnectionOptions;
 use command::{CommandError, CommandResult, eprint_line, outln};
+use formats::connect_string::{SRV_PREFIX, split_chroot};
 use platform::signal::DeferredTermination;
 use rookeeper_client::Client;
 
@@ -84,10 +85,22 @@ pub(crate) struct Servers {
     connection: ConnectionOptions,
 }
 
+/// Replaces a `dns-srv://` name with its servers, which stay the same for the whole run.
+fn list_srv_targets(text: &str) -> CommandResult<String> {
+    let (servers, chroot) = split_chroot(text);
+    if !servers.trim_start().starts_with(SRV_PREFIX) {
+        return Ok(text.to_owned());
+    }
+
+    let targets = ConnectionOptions::for_server(servers.to_owned()).servers()?;
+    Ok(Vec::from_iter(targets.iter().map(ToString::to_string)).join(",") + chroot)
+}
+
 impl Servers {
     /// Runs a benchmark against these servers.
     fn run(&self, benchmark: impl FnOnce(Target) -> Result<(), BenchError>) -> CommandResult {
         let ConnectionOptions { server, timeout, settings, .. } = &self.connection;
+        let server = &list_srv_targets(server)?;
         let servers = parse_servers(server).map_err(CommandError::usage)?;
         let credentials = settings.auth.clone().map(|auth| (auth.scheme, auth.id));
         if settings.reply_bytes_max.is_some() {
@@ -96,7 +109,10 @@ impl Servers {
 
         let names = Client::connect(server).servers().map_err(CommandError::usage)?;
         let security = names.iter().zip(&servers).map(|(name, address)| ServerSecurity {
-            tls: settings.security.tls().map(|tls| (tls.context(), name.host.clone())),
+            tls: settings
+                .security
+                .tls()
+                .map(|tls| (tls.context(), name.host.trim_end_matches('.').into())),
             sasl: settings.security.sasl().map(|it| it.login_for(&name.host, Some(address.ip()))),
         });
         let security = security.collect();

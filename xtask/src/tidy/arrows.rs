@@ -33,7 +33,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("session", &["wire", "base"]),
-    ("client", &["formats", "session", "tls", "sasl", "wire", "base"]),
+    ("client", &["platform", "formats", "session", "tls", "sasl", "wire", "base"]),
     ("recipes", &["platform", "client"]),
     ("command", &["formats", "wire"]),
     ("inspect", &["platform", "formats", "storage", "tree", "zab", "wire", "base"]),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::ArgMatches;
 use command::{CommandError, CommandResult, eprint_line};
 use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv};
+use formats::connect_string::split_chroot;
 use inspect::member_report::{Directories, Question};
 use ops::LocalMember;
 use rookeeper_client::{Client, Server};
@@ -200,11 +201,11 @@ pub(crate) fn lists_member(servers: &str, local: &LocalMember) -> bool {
         *it == local.address
             || it.port == local.address.port && local.address.host == "127.0.0.1" && is_here()
     };
-    Client::connect(servers).servers().is_ok_and(|servers| servers.iter().any(is_member))
+    Client::connect(servers).find_servers().is_ok_and(|servers| servers.iter().any(is_member))
 }
 
 fn chroot(connection: &ConnectionOptions) -> &str {
-    connection.server.find('/').map_or("", |at| &connection.server[at..])
+    split_chroot(&connection.server).1
 }
 
 /// The user of the process that has the local socket of `data_dir`, and the lock on its data.

@@ -48,7 +48,7 @@ pub(crate) fn start_client(
     settings: ClientSettings,
     after_report: impl FnOnce() + Send + 'static,
 ) -> CommandResult<Client> {
-    let servers = connect.servers().map_err(CommandError::new)?;
+    let servers = connect.find_servers().map_err(CommandError::new)?;
     let client = connect.start().map_err(CommandError::new)?;
 
     let watched = client.clone();

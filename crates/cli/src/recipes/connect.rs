@@ -25,10 +25,13 @@ pub(super) async fn connect(
     let invalid = |error| format!("{server}: {error}");
     let session_timeout = options.timeout.unwrap_or(TIMEOUT);
     let builder = options.settings.connect_to(server).session_timeout(session_timeout);
-    let servers = builder.servers().map_err(invalid)?;
+
+    // A command that can do without a session must also do without a name server.
+    let servers = if is_optional { builder.servers() } else { builder.find_servers() };
+    let servers = servers.map_err(invalid)?;
 
     let wait = wait_secs.map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
-    let timeout = wait.max(time_to_try_all(servers.len(), session_timeout));
+    let timeout = wait.max(time_to_try_all(servers.len().max(1), session_timeout));
     let sessions = Sessions::start(builder.connect_timeout(timeout)).map_err(invalid)?;
 
     let client = sessions.client();

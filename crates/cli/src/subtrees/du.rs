@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use command::{
     ClosedOutput, CommandError, CommandResult, eprint_line, on_closed_output, print_line,
 };
+use formats::connect_string::split_chroot;
 use formats::escape::{escape_field, escape_json};
 use inspect::history::show_time;
 use inspect::usage::{Files, Largest, Order, Usage};
@@ -134,7 +135,8 @@ impl Du {
         }
         let settings = &connection.settings;
         let has_security = settings.security.tls().is_some() || settings.security.sasl().is_some();
-        if connection.server.contains('/') || settings.auth.is_some() || has_security {
+        let has_chroot = !split_chroot(&connection.server).1.is_empty();
+        if has_chroot || settings.auth.is_some() || has_security {
             eprint_line("note: a chroot, credentials and TLS do not apply to files");
         }
 

@@ -138,7 +138,7 @@ mod tests {
             ("server.1=a:1:2;127.0.0.1:3", "a", None),
             ("server.1=a:1:2;127.0.0.1:3", "localhost", Some("127.0.0.1:3")),
         ] {
-            let servers = |text| address::parse(text).unwrap().0;
+            let servers = |text| address::parse_list(text).unwrap();
             let usable = usable_servers(&config.parse().unwrap(), &servers(current), false);
             assert_eq!(usable, expected.map(servers), "{config}");
         }
@@ -147,7 +147,10 @@ mod tests {
     #[test]
     fn only_a_tls_client_follows_secure_ports() {
         let config = "server.1=a:1:2;3;4\nserver.2=b:1:2;;c:5".parse().unwrap();
-        assert_eq!(usable_servers(&config, &[], true), Some(address::parse("a:4,c:5").unwrap().0));
+        assert_eq!(
+            usable_servers(&config, &[], true),
+            Some(address::parse_list("a:4,c:5").unwrap())
+        );
         assert_eq!(usable_servers(&config, &[], false), None);
     }
 }

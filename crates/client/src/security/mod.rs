@@ -2,6 +2,7 @@
 //!
 //! Files, DNS and the KDC are used on threads of their own, never on the executor.
 
+mod dns;
 #[cfg(feature = "sasl")]
 mod sasl;
 #[cfg(feature = "tls")]
@@ -11,10 +12,14 @@ mod tls_stream;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 use std::{fmt, io};
 
+use formats::escape::escape_field;
+use formats::protection::looks_like_protection;
 use session::SaslEvent;
 
+use self::dns::DnsSettings;
 #[cfg(feature = "sasl")]
 pub use self::sasl::{Sasl, SaslBuilder};
 #[cfg(feature = "tls")]
@@ -51,6 +56,7 @@ pub struct Security {
     pub(crate) tls: Option<Tls>,
     #[cfg(feature = "sasl")]
     pub(crate) sasl: Option<Sasl>,
+    pub(crate) dns: DnsSettings,
     unused: Vec<String>,
     warnings: Vec<String>,
 }
@@ -60,7 +66,11 @@ impl Security {
     ///
     /// `zookeeper.client.secure=true` turns on TLS, with `zookeeper.ssl.*`. A JAAS file in
     /// `java.security.auth.login.config` turns on SASL if it has the client's section, unless
-    /// `zookeeper.sasl.client` is `false`.
+    /// `zookeeper.sasl.client` is `false`. `zookeeper.shuffleDnsResponse` and
+    /// `zookeeper.hostProvider.dnsSrvRefreshIntervalSeconds` are read too.
+    ///
+    /// A property that has no effect and looks like a protection, such as a misspelled
+    /// `zookeeper.ssl.*` key, is logged, and is among the [`warnings`](Self::warnings).
     ///
     /// # Errors
     /// Returns an error if a value is invalid, a file is unusable, or the properties ask for a
@@ -69,7 +79,11 @@ impl Security {
         properties: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
     ) -> Result<Security, SecurityError> {
         let values = properties.into_iter().map(|(key, value)| (key.into(), value.into()));
-        Security::load(&Properties(values.collect()), |security, get| {
+        Security::load_with_jaas(&Properties(values.collect())).map(Security::warn_of_unused)
+    }
+
+    fn load_with_jaas(properties: &Properties) -> Result<Security, SecurityError> {
+        Security::load(properties, |security, get| {
             if !flag(get, "zookeeper.sasl.client", true)? {
                 return Ok(());
             }
@@ -89,6 +103,7 @@ impl Security {
     ) -> Result<Security, SecurityError> {
         let mut security = Security::default();
         let (loaded, unused) = properties.track(|get| {
+            security.dns = DnsSettings::load(get)?;
             if flag(get, SECURE, false)? {
                 // Java needs its Netty socket for TLS, so such files name it.
                 get("zookeeper.clientCnxnSocket");
@@ -97,6 +112,24 @@ impl Security {
             load_sasl(&mut security, get)
         });
         loaded.map(|()| Security { unused, ..security })
+    }
+
+    /// A protection that is dropped must not depend on the caller to be noticed.
+    fn warn_of_unused(mut self) -> Security {
+        for key in self.unused.iter().filter(|key| looks_like_protection(key)) {
+            let key = escape_field(key);
+            tracing::warn!(%key, "security property has no effect");
+            self.warnings.push(format!("{key} has no effect"));
+        }
+        self
+    }
+
+    /// Returns the time between lookups of a `dns-srv://` name. For Rookeeper's live views; not part
+    /// of the stable API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn srv_refresh_interval(&self) -> Duration {
+        self.dns.srv_refresh_interval()
     }
 
     /// Returns the names of the given properties that have no effect.
@@ -260,15 +293,6 @@ fn flag(get: Lookup<'_>, key: &str, default: bool) -> Result<bool, SecurityError
     parsed.map_err(|_| SecurityError(format!("{key}: use true or false")))
 }
 
-/// Runs `work` on a new thread, which works with any [`Runtime`].
-#[cfg(any(feature = "tls", feature = "sasl"))]
-async fn unblock<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
-    let (sender, receiver) = tokio::sync::oneshot::channel();
-    let thread = std::thread::Builder::new().name("zk-handshake".to_owned());
-    thread.spawn(move || drop(sender.send(work())))?;
-    receiver.await.map_err(io::Error::other)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -280,6 +304,14 @@ mod tests {
             Security::from_properties([(SECURE, "False"), (password, "s3cret")]).unwrap();
         assert_eq!(security.unused_properties(), [password]);
         assert!(!security.has_tls() && !format!("{security:?}").contains("s3cret"));
+    }
+
+    #[test]
+    fn only_a_protection_without_effect_is_a_warning() {
+        let properties =
+            [("zookeeper.ssl.trustStor.location", "ca.pem"), ("zookeeper.log.dir", "/")];
+        let security = Security::from_properties(properties).unwrap();
+        assert_eq!(security.warnings(), ["zookeeper.ssl.trustStor.location has no effect"]);
     }
 
     /// C-085

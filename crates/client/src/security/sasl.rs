@@ -3,14 +3,17 @@
 use std::net::IpAddr;
 use std::path::Path;
 
+use platform::dns::SlowAnswers;
 use sasl::{ClientLogin, Initiator, Jaas, Mechanism, Section, Service};
 use session::SaslEvent;
 
-use super::{Exchange, Lookup, OpenError, Properties, Security, SecurityError, flag, unblock};
+use super::{Exchange, Lookup, OpenError, Properties, Security, SecurityError, flag};
 use crate::connect_failure::{ConnectCause, ConnectFailure};
+use crate::runtime::unblock;
 
 const SERVER_PRINCIPAL: &str = "zookeeper.server.principal";
 const SERVICE_NAME: &str = "zookeeper.sasl.client.username";
+const ALLOW_REVERSE_LOOKUP: &str = "zookeeper.sasl.client.allowReverseDnsLookup";
 
 /// SASL credentials, for DIGEST-MD5 or Kerberos. Clones share their Kerberos tickets.
 ///
@@ -33,6 +36,8 @@ pub struct Sasl {
     /// The properties that select the server's principal.
     naming: Properties,
     canonicalizes: bool,
+    /// True if a server that is given as an address goes by its PTR name in any case (C-245).
+    allows_reverse_lookup: bool,
 }
 
 /// A builder for [`Sasl`].
@@ -67,9 +72,9 @@ impl Sasl {
     pub fn login_for(&self, host: &str, peer: Option<IpAddr>) -> (ClientLogin, String) {
         let needs_lookup = self.login.mechanism() == Mechanism::Kerberos
             && self.naming.get(SERVER_PRINCIPAL).is_none()
-            && (self.canonicalizes || host.parse::<IpAddr>().is_ok());
+            && (self.canonicalizes || self.allows_reverse_lookup && host.parse::<IpAddr>().is_ok());
         let canonical = peer.filter(|_| needs_lookup).and_then(canonical_name);
-        let host = canonical.as_deref().unwrap_or(host);
+        let host = canonical.as_deref().unwrap_or(host).trim_end_matches('.');
         (self.login.clone(), sasl::server_principal(host, &|key| self.naming.get(key)))
     }
 
@@ -77,11 +82,17 @@ impl Sasl {
         // Unlike in Java, only an explicit `fips-mode=true` forbids DIGEST-MD5 (C-086).
         let login =
             ClientLogin::new(section, get).map_err(|error| SecurityError(error.to_string()))?;
-        let mut sasl = Sasl { login, naming: Properties::default(), canonicalizes: false };
+        let mut sasl = Sasl {
+            login,
+            naming: Properties::default(),
+            canonicalizes: false,
+            allows_reverse_lookup: false,
+        };
         if section.mechanism() == Mechanism::Kerberos {
             let keys = [SERVER_PRINCIPAL, SERVICE_NAME].into_iter();
             sasl.naming.0.extend(keys.filter_map(|key| Some((key.to_owned(), get(key)?))));
             sasl.canonicalizes = flag(get, "zookeeper.sasl.client.canonicalize.hostname", true)?;
+            sasl.allows_reverse_lookup = flag(get, ALLOW_REVERSE_LOOKUP, true)?;
         }
         Ok(sasl)
     }
@@ -127,6 +138,12 @@ fn step(
 
 /// Java's `getCanonicalHostName`: the PTR name, if it resolves back to the address.
 fn canonical_name(address: IpAddr) -> Option<String> {
+    static NAMES: SlowAnswers<IpAddr, Option<String>> = SlowAnswers::new();
+
+    NAMES.get_or(address, || Ok(look_up_canonical_name(address))).ok()?
+}
+
+fn look_up_canonical_name(address: IpAddr) -> Option<String> {
     let name = dns_lookup::lookup_addr(&address).ok()?;
     let is_confirmed = dns_lookup::lookup_host(&name).ok()?.any(|found| found == address);
     (is_confirmed && name.parse::<IpAddr>().is_err()).then_some(name)
@@ -173,8 +190,23 @@ impl Security {
         properties: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
         credentials: SaslBuilder,
     ) -> Result<Security, SecurityError> {
-        let SaslBuilder { section, properties: mut all } = credentials;
-        all.0.extend(properties.into_iter().map(|(key, value)| (key.into(), value.into())));
+        Security::from_shared_properties(properties, Some(credentials))
+            .map(Security::warn_of_unused)
+    }
+
+    /// Reads properties of which some are for servers, so the caller warns of the unused ones. For
+    /// Rookeeper's commands; not part of the stable API.
+    #[doc(hidden)]
+    pub fn from_shared_properties(
+        properties: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
+        credentials: Option<SaslBuilder>,
+    ) -> Result<Security, SecurityError> {
+        let values = properties.into_iter().map(|(key, value)| (key.into(), value.into()));
+        let Some(SaslBuilder { section, properties: mut all }) = credentials else {
+            return Security::load_with_jaas(&Properties(values.collect()));
+        };
+
+        all.0.extend(values);
         Security::load(&all, |security, get| {
             security.sasl = Some(Sasl::load(&section, get)?);
             Ok(())

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use tls::{Context, Purpose, Settings};
 
 use super::tls_stream::TlsStream;
-use super::{Lookup, Properties, Security, SecurityError, unblock};
+use super::{Lookup, Properties, Security, SecurityError};
 use crate::address::Server;
 use crate::connect_failure::{ConnectCause, ConnectFailure};
-use crate::runtime::{Tokio, Transport};
+use crate::runtime::{Tokio, Transport, unblock};
 
 const JVM_TRUST_STORE: &str = "javax.net.ssl.trustStore";
 const JVM_TRUST_STORE_PASSWORD: &str = "javax.net.ssl.trustStorePassword";
@@ -88,6 +88,9 @@ impl TlsBuilder {
     }
 
     /// Sets the file with the client's key and certificate chain. The password may be empty.
+    ///
+    /// It is `zookeeper.ssl.keyStore`, so the property `zookeeper.ssl.client.keyStore.location`
+    /// replaces it, as in Java.
     pub fn key_store(self, path: impl AsRef<Path>, password: &str) -> TlsBuilder {
         self.property("zookeeper.ssl.keyStore.location", &path.as_ref().to_string_lossy())
             .property("zookeeper.ssl.keyStore.password", password)
@@ -137,7 +140,7 @@ impl Security {
 
         let peer = peer.unwrap_or(Ipv4Addr::UNSPECIFIED.into());
         let shared = context.clone();
-        let host = host.to_owned();
+        let host = host.trim_end_matches('.').to_owned();
         let connection = unblock(move || {
             for error in shared.reload().into_iter().filter_map(Result::err) {
                 tracing::warn!(%error, "cannot reload a TLS store; its old content stays in use");

@@ -11,9 +11,9 @@ use std::task::{Context, Poll, ready};
 use tls::rustls::{self, ClientConnection};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::unblock;
 use crate::connect_failure::{ConnectCause, ConnectFailure};
 use crate::runtime::Transport;
+use crate::runtime::unblock;
 
 pub(super) struct TlsStream {
     transport: Box<dyn Transport>,

@@ -8,7 +8,8 @@ use futures_util::future::join_all;
 use inspect::member_report::Question;
 use ops::Login;
 use ops::members::{
-    Divergences, Inspector, MemberCache, Members, Probe, Row, WordError, assess, find_tls_ports,
+    Divergences, Inspector, MemberCache, Members, Probe, Row, Seeds, WordError, assess,
+    find_tls_ports,
 };
 use ops::sessions::Surveyor;
 use rookeeper_client::{Client, ConnectCause, Server};
@@ -38,7 +39,7 @@ const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct Cluster {
     inspector: Inspector,
-    seeds: Vec<Server>,
+    seeds: Seeds,
     members: MemberCache,
     /// The result of the last comparison, and when to repeat it.
     divergences: RefCell<(Divergences, Instant)>,
@@ -57,9 +58,10 @@ struct Sample {
 impl Cluster {
     pub(super) fn new(ensemble: &Ensemble, limits: &Limits) -> Cluster {
         let settings = ensemble.settings.clone();
-        let seeds = settings.connect_to(&ensemble.servers).servers();
+        let listed = settings.connect_to(&ensemble.servers).servers();
+        let listed = listed.expect("the connect string is checked before the port opens");
         Cluster {
-            seeds: seeds.expect("the connect string is checked before the port opens"),
+            seeds: Seeds::new(&ensemble.servers, listed, &settings),
             inspector: Inspector {
                 ignores_java_digests: false,
                 settings,
@@ -89,7 +91,8 @@ impl Cluster {
         }
         let (message, due) = &mut *self.tls_ports.lock().await;
         if Instant::now() >= *due {
-            *message = find_tls_ports(&self.seeds, &self.inspector.settings).await.map(|it| it.1);
+            let seeds = self.seeds.get().await;
+            *message = find_tls_ports(&seeds, &self.inspector.settings).await.map(|it| it.1);
             *due = Instant::now() + TLS_PROBE_INTERVAL;
         }
         Some(message.clone().unwrap_or(failure.message))

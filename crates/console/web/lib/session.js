@@ -9,4 +9,4 @@ export const ensembleName = decodeURIComponent(/\/ensembles\/([^/]+)\/[^/]*$/.ex
 export const canWrite = () => !session.isReadOnly;
 
 /** The chroot of the connect string, or nothing. */
-export const chroot = () => /\/.+/.exec(session.servers)?.[0] ?? "";
+export const chroot = () => /\/.+/.exec(session.servers.replace("dns-srv://", ""))?.[0] ?? "";

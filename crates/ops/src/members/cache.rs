@@ -4,9 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use rookeeper_client::Server;
-
-use super::{Inspector, Members};
+use super::{Inspector, Members, Seeds};
 
 /// How often the members are looked up, and how often while that has not succeeded.
 const DISCOVERY_INTERVAL: Duration = Duration::from_secs(30);
@@ -18,7 +16,7 @@ pub struct MemberCache(RefCell<Option<(Rc<Members>, Instant)>>);
 
 impl MemberCache {
     /// Returns the members. The last complete list stays in use while the ensemble has no quorum.
-    pub async fn get(&self, inspector: &Inspector, seeds: &[Server]) -> Rc<Members> {
+    pub async fn get(&self, inspector: &Inspector, seeds: &Seeds) -> Rc<Members> {
         let known = self.0.borrow().clone();
         if let Some((members, due)) = &known
             && Instant::now() < *due
@@ -26,7 +24,7 @@ impl MemberCache {
             return members.clone();
         }
 
-        let found = inspector.discover(seeds.to_vec()).await;
+        let found = inspector.discover(seeds.get().await).await;
         let members = match known {
             Some((members, _)) if members.is_complete && !found.is_complete => members,
             _ => Rc::new(found),

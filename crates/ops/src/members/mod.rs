@@ -7,6 +7,7 @@ mod health;
 mod history_start;
 mod inspector;
 mod replies;
+mod seeds;
 mod tls_port;
 mod votes;
 
@@ -17,4 +18,5 @@ pub use health::{Row, assess};
 pub use history_start::HistoryStart;
 pub use inspector::{Answer, Inspector, WordError};
 pub use replies::{Mntr, Mode, Srvr, parse_release};
+pub use seeds::Seeds;
 pub use tls_port::find_tls_ports;

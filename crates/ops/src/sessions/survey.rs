@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use futures_util::future::join_all;
 use rookeeper_client::admin::{AdminRequest, PathRate, SessionPage};
-use rookeeper_client::{Server, SessionId};
+use rookeeper_client::SessionId;
 use serde::Serialize;
 
 use super::cons;
@@ -17,7 +17,7 @@ use super::hosts::{self, HostRow};
 use super::link::{Link, LinkError};
 use super::row::{Counters, SessionRow, SessionState, per_second};
 use crate::close_session;
-use crate::members::{Inspector, MemberCache, Members, Row, WordError};
+use crate::members::{Inspector, MemberCache, Members, Row, Seeds, WordError};
 
 /// How long a member that has refused is not asked again. Each attempt costs it a session.
 const REFUSAL_BACKOFF: Duration = Duration::from_secs(60);
@@ -110,7 +110,7 @@ impl Findings {
 /// Asks the members about sessions, and turns their counters into rates.
 pub struct Surveyor {
     pub(super) inspector: Inspector,
-    seeds: Vec<Server>,
+    seeds: Seeds,
     members: MemberCache,
     /// The sessions, by the member's address.
     links: RefCell<BTreeMap<String, Link>>,
@@ -120,7 +120,7 @@ pub struct Surveyor {
 
 impl Surveyor {
     /// `inspector` has the operator's credentials, and `seeds` lead to the members.
-    pub fn new(inspector: Inspector, seeds: Vec<Server>) -> Surveyor {
+    pub fn new(inspector: Inspector, seeds: Seeds) -> Surveyor {
         Surveyor {
             inspector,
             seeds,

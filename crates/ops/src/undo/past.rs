@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use base::{SessionId, Zxid};
+use formats::connect_string::split_chroot;
 use inspect::history::{
     Change, Depth, Listing, Moment, Operation, Point, Selection, Source, Znode,
 };
@@ -23,14 +24,14 @@ impl Chroot {
     /// Takes the chroot from a connect string.
     #[must_use]
     pub fn of(servers: &str) -> Chroot {
-        let path = servers.find('/').map_or("", |start| &servers[start..]);
+        let (_, path) = split_chroot(servers);
         Chroot(path.trim_end_matches('/').to_owned())
     }
 
     /// Returns a connect string without its chroot.
     #[must_use]
     pub fn strip(servers: &str) -> &str {
-        servers.split_once('/').map_or(servers, |(hosts, _)| hosts)
+        split_chroot(servers).0
     }
 
     /// Returns the server's path for one of the client.

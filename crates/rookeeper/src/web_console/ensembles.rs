@@ -10,7 +10,8 @@ use inspect::history::Directory;
 
 const ENSEMBLES_MAX: usize = 32;
 const NAME_LENGTH_MAX: usize = 40;
-const KEY_STORE: &str = "zookeeper.ssl.keyStore.location";
+const KEY_STORES: [&str; 2] =
+    ["zookeeper.ssl.keyStore.location", "zookeeper.ssl.client.keyStore.location"];
 
 // The options of one ensemble. A doc comment would replace the help of the subcommand.
 #[derive(Parser)]
@@ -64,7 +65,8 @@ impl EnsembleOptions {
 
         let security = &self.connection.settings.security;
         // A key among the JVM's flags would serve every ensemble that turns TLS on.
-        let has_key = security.unused_properties().iter().any(|it| it == KEY_STORE);
+        let has_key =
+            security.unused_properties().iter().any(|it| KEY_STORES.contains(&it.as_str()));
         let setting = if self.connection.has_server_option() {
             "--server"
         } else if !self.admin_url.is_empty() {

@@ -54,6 +54,16 @@ impl Network {
         Network::run_in(unshare_self(&["--net"])?, name, hosts, test)
     }
 
+    /// Runs `test` as [`Network::run_isolated`] does, and with a mount namespace of its own.
+    ///
+    /// # Errors
+    /// Returns an error if the namespaces cannot be made or the test fails.
+    pub fn run_with_own_mounts(name: &str, test: impl FnOnce() -> Result<()>) -> Result<()> {
+        Network::run_in(unshare_self(&["--net", "--mount", "--map-root-user"])?, name, 0, |_| {
+            test()
+        })
+    }
+
     fn run_in(
         mut router: Command,
         name: &str,

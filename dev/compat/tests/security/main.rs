@@ -1,10 +1,13 @@
 //! TLS, SASL and Kerberos, beside Apache ZooKeeper.
 
 mod client_ports;
+mod client_properties;
 mod client_sasl;
+mod dns_lookups;
 mod kdc_topologies;
 mod kerberos;
 mod login_audit;
+mod name_server;
 mod observer_master;
 mod our_client;
 mod pointer_names;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::{Ensemble, Id};
 use compat::harness::kdc::{Kdc, REALM, jaas_section};
-use compat::{JAVA, Kind, Server, Settings, ports, workspace};
+use compat::{JAVA, Kind, Release, Server, Settings, ports, workspace};
 use rookeeper_client::{Client, ClientBuilder, ConnectError, Sasl, Tls};
 use rustix::process::Signal;
 use tempfile::tempdir;
@@ -35,6 +35,15 @@ pub(crate) fn check(folder: &Path, server: &str, lines: &str) -> Result<String> 
     Ok(text)
 }
 
+/// The command line of 3.10's shell, for [`check`]. `flags` are for the JVM.
+pub(crate) fn java_shell(flags: &str) -> String {
+    let class_path = Release::V3_10.class_path();
+    format!(
+        "timeout 120 java -XX:TieredStopAtLevel=1 -cp '{class_path}' {flags} \
+         org.apache.zookeeper.ZooKeeperMain -server $ROOKEEPER_SERVER"
+    )
+}
+
 /// Adds the lines that `rookeeper certs` prints. Returns the TLS address too.
 fn with_tls(settings: Settings) -> Result<(Settings, String)> {
     let script = "rookeeper certs --dir other --client app => 0
@@ -46,7 +55,7 @@ fn with_tls(settings: Settings) -> Result<(Settings, String)> {
     Ok((settings, format!("localhost:{port}")))
 }
 
-fn with_sasl(mut settings: Settings, jaas: &str) -> Result<Settings> {
+pub(crate) fn with_sasl(mut settings: Settings, jaas: &str) -> Result<Settings> {
     // Only Java needs this for DIGEST-MD5 (C-071).
     settings.jvm.push("-Dzookeeper.fips-mode=false".into());
     let file = settings.folder.join("server.jaas");

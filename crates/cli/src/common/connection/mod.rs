@@ -3,6 +3,7 @@
 mod diagnosis;
 mod properties;
 mod security;
+mod unused_flags;
 
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, ValueHint, arg, value_parser};
 use command::{CommandError, CommandResult, eprint_line};
+use formats::connect_string::split_chroot;
 use ops::members::{Inspector, find_tls_ports};
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Client, Server};
@@ -59,7 +61,7 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
     /// Replaces the servers with the one that `--config` names.
     fn use_member(&mut self, member: &MemberConfig) -> Result<(), clap::Error> {
         let local = member.local_member(self.settings.security.tls().is_some());
-        let has_chroot = self.server.split_once('/').is_some_and(|(_, chroot)| !chroot.is_empty());
+        let has_chroot = !matches!(split_chroot(&self.server).1, "" | "/");
 
         // Scripts for 0.1.2 may repeat the variable in `--server`. That is safe to accept only if
         // both options lead to the same znodes.
@@ -108,10 +110,14 @@ impl ConnectionOptions {
         ["--config".into(), file.display().to_string()]
     }
 
-    /// The addresses in the connect string. There is at least one.
+    /// The addresses that the connect string stands for. There is at least one. With `dns-srv://`
+    /// this blocks.
     pub fn servers(&self) -> CommandResult<Vec<Server>> {
-        let servers = Client::connect(&self.server).servers();
-        servers.map_err(|error| CommandError::usage(format!("invalid --server: {error}")))
+        let builder = Client::connect(&self.server);
+        if let Err(error) = builder.servers() {
+            return Err(CommandError::usage(format!("invalid --server: {error}")));
+        }
+        builder.find_servers().map_err(CommandError::unavailable)
     }
 
     pub(crate) fn inspector(&self, default_timeout: Duration) -> Inspector {

@@ -14,11 +14,15 @@ use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Sasl, SaslBuilder, Security};
 
 use super::security::SecurityOptions;
+use super::unused_flags::{CLIENT_VARIABLE, SHARED_VARIABLE, deserves_warning};
 
 const MAX_BUFFER: &str = "jute.maxbuffer";
 const JAAS_FILE: &str = "java.security.auth.login.config";
 const SECURE: &str = "zookeeper.client.secure";
-const SCRIPT_VARIABLES: [&str; 2] = ["CLIENT_JVMFLAGS", "JVMFLAGS"];
+const SCRIPT_VARIABLES: [&str; 2] = [CLIENT_VARIABLE, SHARED_VARIABLE];
+
+/// The key store that replaces `zookeeper.ssl.keyStore` in a client.
+const CLIENT_KEY_STORE: &str = "zookeeper.ssl.client.keyStore";
 
 /// The size limit of a properties file or password file.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -81,11 +85,8 @@ pub(super) fn load(
 
 fn load_security(options: &SecurityOptions, properties: &Sources) -> Result<Security, String> {
     let pairs = properties.0.iter().map(|(key, (value, _))| (key.as_str(), value.as_str()));
-    let security = match credentials(options)? {
-        Some(credentials) => Security::from_properties_with(pairs, credentials),
-        None => Security::from_properties(pairs),
-    };
-    security.map_err(|error| error.to_string())
+    Security::from_shared_properties(pairs, credentials(options)?)
+        .map_err(|error| error.to_string())
 }
 
 /// Reads a variable with JVM flags. A byte that is not UTF-8 must not cost the other flags.
@@ -152,11 +153,27 @@ fn apply_tls_options(options: &SecurityOptions, properties: &mut Sources) -> Res
         properties.set(SECURE, "true", "--tls");
     }
 
-    for (kind, store, password_file) in [
-        ("trust", &options.trust_store, &options.trust_store_password_file),
-        ("key", &options.key_store, &options.key_store_password_file),
+    // The option names the identity, so no property may replace it.
+    if options.key_store.is_some() {
+        properties.0.retain(|key, _| !key.starts_with(&format!("{CLIENT_KEY_STORE}.")));
+    }
+
+    // A password is for the store that is in use.
+    let key_store = match properties.0.get(&format!("{CLIENT_KEY_STORE}.location")) {
+        Some((location, _)) if !location.trim().is_empty() => CLIENT_KEY_STORE,
+        _ => "zookeeper.ssl.keyStore",
+    };
+
+    for (kind, prefix, store, password_file) in [
+        (
+            "trust",
+            "zookeeper.ssl.trustStore",
+            &options.trust_store,
+            &options.trust_store_password_file,
+        ),
+        ("key", key_store, &options.key_store, &options.key_store_password_file),
     ] {
-        let key = |name: &str| format!("zookeeper.ssl.{kind}Store.{name}");
+        let key = |name: &str| format!("{prefix}.{name}");
         let option = format!("--{kind}-store");
         if let Some(store) = store {
             properties.set(SECURE, "true", &option);
@@ -193,15 +210,13 @@ fn credentials(options: &SecurityOptions) -> Result<Option<SaslBuilder>, String>
     Ok(Some(Sasl::password(user, &password)))
 }
 
-/// Names each property without an effect. The JVM's variables also carry settings for logging and
-/// for servers, so of theirs only the client's security settings are named.
+/// Names each property without an effect. Of the JVM's flags, it names only those that may have
+/// been meant to protect the client.
 fn warn(security: &Security, properties: &Sources, jvm: &Sources) {
-    let prefixes = ["ssl.keyStore", "ssl.trustStore", "sasl.client", "server.principal"];
     for key in security.unused_properties().iter().filter(|key| *key != MAX_BUFFER) {
         let Some((_, source)) = properties.0.get(key) else { continue };
-        let name = key.strip_prefix("zookeeper.").unwrap_or_default();
-        if jvm.0.get(key) != properties.0.get(key) || prefixes.iter().any(|it| name.starts_with(it))
-        {
+        let is_jvm_flag = jvm.0.get(key) == properties.0.get(key);
+        if !is_jvm_flag || deserves_warning(key, source, security.tls().is_some()) {
             eprint_line(&format!("warning: {source}: {} has no effect", escape_field(key)));
         }
     }

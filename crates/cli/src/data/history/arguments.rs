@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 
 use command::{CommandError, CommandResult};
+use formats::connect_string::split_chroot;
 use inspect::Result;
 use inspect::history::{Directory, Source};
 use storage::DirectoryOptions;
@@ -44,9 +45,9 @@ impl Arguments {
         let mut undo_options = source.words();
         let (source, own) = source.open(connection)?;
 
-        let (servers, chroot) =
-            connection.server.split_once('/').unwrap_or((&connection.server, ""));
-        if connection.has_server_option() || !chroot.is_empty() {
+        let (servers, chroot) = split_chroot(&connection.server);
+        let has_chroot = !matches!(chroot, "" | "/");
+        if connection.has_server_option() || has_chroot {
             undo_options.extend(["--server".into(), servers.into()]);
         } else if own.is_none() && !connection.is_server_named() {
             undo_options.extend(["--server".into(), "SERVERS".into()]);
@@ -57,7 +58,7 @@ impl Arguments {
         let others =
             others.map_err(|it| CommandError::usage(format!("invalid --clients-from: {it}")))?;
 
-        if !chroot.is_empty() {
+        if has_chroot {
             command::eprint_line(
                 "note: the chroot of --server does not apply; history has absolute paths",
             );

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use command::{CommandError, CommandResult, Suggestion, eprint_line};
+use formats::connect_string::split_chroot;
 use ops::{close_session, is_connection_error};
 use rookeeper_client::{
     Client, EnsembleConfig, ErrorCode, Member, ReadError, ReconfigError, SetError, State, Zxid,
@@ -63,7 +64,7 @@ impl Admin {
         let surveyor = Surveyor::new(options.inspector(TIMEOUT), options.servers()?);
         let mut connection = options.clone();
         // The configuration is outside every chroot.
-        connection.server.truncate(options.server.find('/').unwrap_or(options.server.len()));
+        connection.server.truncate(split_chroot(&options.server).0.len());
         let client = open_session(&connection).await?;
         Ok(Admin { surveyor, connection, client })
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use command::{CommandError, CommandResult, eprint_line};
 use formats::escape::escape_field;
+use ops::members::Seeds;
 use ops::sessions::{Survey, Surveyor, parse_session_id};
 use rookeeper_client::{ErrorCode, SessionId};
 use serde_json::{Value, json};
@@ -127,7 +128,8 @@ impl Close {
 }
 
 fn new_surveyor(connection: &ConnectionOptions) -> CommandResult<Surveyor> {
-    Ok(Surveyor::new(connection.inspector(TIMEOUT), connection.servers()?))
+    let seeds = Seeds::new(&connection.server, connection.servers()?, &connection.settings);
+    Ok(Surveyor::new(connection.inspector(TIMEOUT), seeds))
 }
 
 fn to_json(survey: &Survey, total: usize) -> Value {

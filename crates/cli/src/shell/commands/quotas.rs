@@ -2,6 +2,7 @@
 
 use command::options::{ParsedArgs, flag, value};
 use command::{CommandError, CommandResult, eprint_line};
+use formats::connect_string::split_chroot;
 use ops::{PathContext, check_path};
 use rookeeper_client::{Client, CreateError, DeleteError, ErrorCode};
 use serde_json::json;
@@ -41,9 +42,9 @@ const LIMIT_OPTIONS: [(&str, &str); 4] = [
 /// # Errors
 /// Returns an error if the connect string has a chroot.
 fn reject_chroot(shell: &Shell) -> CommandResult {
-    match shell.servers().find('/').map(|begin| &shell.servers()[begin..]) {
-        None | Some("/") => Ok(()),
-        Some(part) => Err(CommandError::new(format!(
+    match split_chroot(shell.servers()).1 {
+        "" | "/" => Ok(()),
+        part => Err(CommandError::new(format!(
             "quotas are stored outside the chroot {part}; connect without it and use the full path"
         ))),
     }
