@@ -50,7 +50,11 @@ pub(crate) enum Format {
 pub(crate) fn start(format: Format, file: Option<&Path>, keeps_console: bool) -> io::Result<()> {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| DEFAULT_FILTER.into());
     let audit = format!("{}=info", server::AUDIT_TARGET).parse().map_err(io::Error::other)?;
-    let filter = filter.add_directive(audit);
+    let mut filter = filter.add_directive(audit);
+    if !matches!(format, Format::ZooKeeper(_)) {
+        let bare_state = format!("{}=off", server::BARE_STATE_TARGET);
+        filter = filter.add_directive(bare_state.parse().map_err(io::Error::other)?);
+    }
 
     let console = || match format {
         Format::Text | Format::Json => open_console(io::stderr),

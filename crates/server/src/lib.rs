@@ -49,6 +49,7 @@ pub use admin::four_letter;
 pub use admin::jmx::{JmxRules, fuzz_jmx_rules};
 pub use audit::AUDIT_TARGET;
 pub use config;
+pub use driver::BARE_STATE_TARGET;
 pub use engine::set_ensemble_id;
 pub use lifecycle::doctor::{DoctorReport, EarlierServer};
 pub use lifecycle::running_members::find_running_members;

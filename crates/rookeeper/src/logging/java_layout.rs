@@ -1,13 +1,20 @@
 //! The layout of Apache ZooKeeper's log: `%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n`.
+//!
+//! Patterns for that log expect Java's words right after the last dash. So the field `phrase`, which
+//! has those words, begins the message.
 
 use std::fmt;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use tracing::field::{Field, Visit};
 use tracing::{Event, Subscriber};
-use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::field::VisitOutput;
+use tracing_subscriber::fmt::format::{DefaultVisitor, Writer};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
+
+const PHRASE: &str = "phrase";
 
 pub(super) struct JavaLayout {
     /// Empty for a standalone server.
@@ -31,7 +38,7 @@ where
 {
     fn format_event(
         &self,
-        context: &FmtContext<'_, S, N>,
+        _: &FmtContext<'_, S, N>,
         mut out: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
@@ -47,7 +54,48 @@ where
             statement.target().rsplit("::").next().unwrap_or_default(),
             statement.line().unwrap_or_default(),
         )?;
-        context.format_fields(out.by_ref(), event)?;
+
+        let mut phrase = Phrase(None);
+        event.record(&mut phrase);
+        if let Phrase(Some(phrase)) = phrase {
+            write!(out, "{phrase}; ")?;
+        }
+
+        let mut others = WithoutPhrase(DefaultVisitor::new(out.by_ref(), true));
+        event.record(&mut others);
+        others.0.finish()?;
         writeln!(out)
+    }
+}
+
+/// Finds the phrase of an event.
+struct Phrase(Option<String>);
+
+impl Visit for Phrase {
+    fn record_str(&mut self, field: &Field, value: &str) {
+        if field.name() == PHRASE {
+            self.0 = Some(value.to_owned());
+        }
+    }
+
+    fn record_debug(&mut self, _: &Field, _: &dyn fmt::Debug) {}
+}
+
+/// Writes the message and the other fields as the text format does.
+struct WithoutPhrase<'a>(DefaultVisitor<'a>);
+
+impl Visit for WithoutPhrase<'_> {
+    fn record_str(&mut self, field: &Field, value: &str) {
+        if field.name() != PHRASE {
+            self.0.record_str(field, value);
+        }
+    }
+
+    fn record_error(&mut self, field: &Field, value: &(dyn std::error::Error + 'static)) {
+        self.0.record_error(field, value);
+    }
+
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        self.0.record_debug(field, value);
     }
 }

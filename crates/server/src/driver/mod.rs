@@ -56,6 +56,7 @@ use self::quorum_metrics::QuorumMetrics;
 use self::sessions::{Directory, LogTimes};
 pub(crate) use self::sessions::{WriterQueue, WriterTracker};
 use self::shell::{Connections, DriverShell};
+pub use self::state_log::BARE_STATE_TARGET;
 use self::state_log::StateLog;
 use self::timer::TickSchedule;
 use self::turn_metrics::TurnMetrics;

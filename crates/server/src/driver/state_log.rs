@@ -6,6 +6,10 @@ use node::zab::{
 };
 use node::{DiskOp, Effect, PeerMessage, ServerCore, ServerMode};
 
+/// The target of the lines that are only a state's name. Only Java's layout has them, and shows the
+/// last component as their class.
+pub const BARE_STATE_TARGET: &str = concat!(module_path!(), "::QuorumPeer");
+
 /// Remembers the last state, so that each line can say how long that has lasted.
 pub(crate) struct StateLog {
     state: &'static str,
@@ -97,6 +101,7 @@ impl StateLog {
         self.leader = leader.map(|leader| leader.0);
 
         let zxid = core.last_logged_zxid();
+        tracing::info!(target: BARE_STATE_TARGET, "{state}");
         tracing::info!(
             myid, %from, after_ms, leader = self.leader, epoch = epoch.0, %zxid,
             failover_timeout_ms = core.failover_timeout_ms(),
@@ -124,6 +129,10 @@ impl StateLog {
         let zxid = if zxid == Zxid::NONE { "none".to_owned() } else { zxid.to_string() };
         let epoch = self.epoch.take();
         let leader = self.leader.take();
+
+        if cause != Some(ElectionCause::Shutdown) {
+            tracing::info!(target: BARE_STATE_TARGET, "LOOKING");
+        }
 
         match cause {
             None => tracing::info!(
