@@ -5,12 +5,14 @@ use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::{JAVA, Kind, Server, Settings, Workspace, ports, wait_until, workspace};
 use regex_lite::Regex;
+use serde_json::json;
 use tempfile::tempdir;
 use wire::CreateMode;
 
@@ -183,6 +185,56 @@ fn counters_also_have_the_names_of_version_1() -> Result<()> {
     let java = page(JAVA)?;
     ensure!(java.contains_key("zk_PacketsSent_total{}"), "{java:#?}");
     compare("standalone", &page(Kind::rookeeper())?, &java)
+}
+
+/// Writes rules that show what a pattern captures of the line of `TickTime`. The other attributes
+/// get a name with `number`, which shows that the file is in force.
+fn write_probe(file: &Path, number: u32, pattern: &str) -> Result<()> {
+    let rules = json!({"whitelistObjectNames": ["org.apache.ZooKeeperService:*"], "rules": [
+        {"pattern": "<>(?:[^T]|T[^i])", "name": format!("file{number}_"), "value": "1"},
+        {"pattern": pattern, "name": "captured", "labels": {"group": "($1)"}},
+    ]});
+    fs::write(file, rules.to_string())?;
+
+    // The agent reads the file again if it is newer.
+    let modified = SystemTime::now() + Duration::from_secs(number.into());
+    Ok(File::options().write(true).open(file)?.set_modified(modified)?)
+}
+
+/// The series with the captured group, if the pattern matches.
+fn read_probe(server: &Server, number: u32) -> Result<Option<String>> {
+    ensure!(!server.log().contains("stays closed"), "the port stays closed");
+    let page = scrape(server)?;
+    let is_in_force = page.keys().any(|series| series.starts_with(&format!("file{number}_")));
+    ensure!(is_in_force, "the file is rejected");
+    Ok(page.into_keys().find(|series| series.starts_with("captured")))
+}
+
+#[test]
+fn patterns_capture_what_they_capture_in_the_agents() -> Result<()> {
+    let folder = tempdir()?;
+    let file = folder.path().join("rules.json");
+    let start = |kind, name: &str, version| {
+        Server::start(kind, &with_agent(Settings::new(folder.path().join(name)), version, &file))
+    };
+    write_probe(&file, 0, "(.)")?;
+    let agents = [start(JAVA, "old", "0.20.0")?, start(JAVA, "new", "1.0.1")?];
+
+    let patterns = include_str!("jmx/patterns.txt").lines().filter(|line| !line.starts_with('#'));
+    let mut differences = Vec::new();
+    for (number, pattern) in (1..).zip(patterns) {
+        write_probe(&file, number, pattern)?;
+        let ours = read_probe(&start(Kind::rookeeper(), &number.to_string(), "1.0.1")?, number);
+
+        for agent in &agents {
+            let java = read_probe(agent, number).with_context(|| pattern.to_owned())?;
+            if ours.as_ref().ok() != Some(&java) {
+                differences.push(format!("{pattern} gives {ours:?}, and in Java {java:?}"));
+            }
+        }
+    }
+    ensure!(differences.is_empty(), "{}", differences.join("\n"));
+    Ok(())
 }
 
 #[test]

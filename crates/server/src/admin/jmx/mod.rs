@@ -8,6 +8,7 @@
 
 mod beans;
 mod object_name;
+mod pattern;
 mod rule;
 mod rules;
 mod yaml;

@@ -1,9 +1,11 @@
 //! Patterns of JMX object names, with which a rule file includes and excludes beans.
 
-use regex_lite::Regex;
+use regex_lite::{Regex, RegexBuilder};
 
 use super::beans::{Bean, DOMAIN};
-use super::rule::compile;
+
+/// The limit on the memory of a compiled name, and so on the time that it takes per character.
+const COMPILED_BYTES_MAX: usize = 64 << 10;
 
 /// `domain:key=value,...`. The domain and the values may have the wildcards `*` and `?`.
 pub(super) struct ObjectName {
@@ -44,7 +46,9 @@ impl ObjectName {
 
 fn compile_wildcards(text: &str) -> Result<Regex, String> {
     let pattern = regex_lite::escape(text).replace(r"\*", ".*").replace(r"\?", ".");
-    compile(&format!("^{pattern}$"))
+    let compiled =
+        RegexBuilder::new(&format!("^{pattern}$")).size_limit(COMPILED_BYTES_MAX).build();
+    compiled.map_err(|error| format!("an object name is not supported: {error}"))
 }
 
 #[cfg(test)]

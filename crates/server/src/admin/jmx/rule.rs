@@ -5,19 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use regex_lite::{Captures, Regex, RegexBuilder};
-
 use super::beans::{Bean, DOMAIN, Value};
+use super::pattern::{Groups, Pattern, TooSlow};
 use super::yaml::{Map, Node};
 use crate::metrics::Sample;
-
-/// The limit on the memory of a compiled pattern, and so on the time that it takes per character.
-const PATTERN_BYTES_MAX: usize = 64 << 10;
 
 /// The limit on the length of a name, a label or a help text, before and after its expansion.
 const TEMPLATE_BYTES_MAX: usize = 4096;
 
-const GROUPS_MAX: usize = 32;
 const LABELS_MAX: usize = 64;
 
 /// The types of series that a rule can have.
@@ -58,7 +53,7 @@ pub(super) struct Attribute<'a> {
 }
 
 pub(super) struct Rule {
-    pattern: Regex,
+    pattern: Pattern,
     name: Option<String>,
     help: Option<String>,
     labels: Vec<(String, String)>,
@@ -73,11 +68,8 @@ pub(super) struct Rule {
 impl Rule {
     pub(super) fn parse(keys: &Map) -> Result<Rule, String> {
         // The leading part is greedy, which decides what the groups capture.
-        let pattern = to_own_syntax(text(keys, "pattern")?.unwrap_or_default());
-        let pattern = compile(&format!("^.*(?:{pattern}).*$"))?;
-        if pattern.captures_len() > 1 + GROUPS_MAX {
-            return Err(format!("the pattern has more than {GROUPS_MAX} groups"));
-        }
+        let pattern = text(keys, "pattern")?.unwrap_or_default();
+        let pattern = Pattern::compile(&format!("^.*(?:{pattern}).*$"))?;
 
         let series_type = match text(keys, "type")?.map(str::to_ascii_uppercase).as_deref() {
             None | Some("UNTYPED" | "UNKNOWN") => SeriesType::Untyped,
@@ -107,17 +99,16 @@ impl Rule {
         })
     }
 
-    /// The line that the pattern sees, if it matches.
-    pub(super) fn matching_line(&self, attribute: &Attribute<'_>) -> Option<String> {
+    /// The groups of the attribute's line, if the pattern matches it.
+    pub(super) fn groups(&self, attribute: &Attribute<'_>) -> Result<Option<Groups<'_>>, TooSlow> {
         let value = if self.is_cached { "<cache>".to_owned() } else { attribute.value.to_string() };
         let line = format!("{}{}: {value}", attribute.prefix, self.name_of(attribute));
-        self.matcher().is_match(&line).then_some(line)
+        self.pattern.match_whole(&line)
     }
 
-    /// The series of an attribute with this line. Text has none, unless the rule has a value.
-    pub(super) fn series(&self, attribute: &Attribute<'_>, line: &str) -> Option<Series> {
-        let groups = self.matcher().captures(line)?;
-        let expand = |template: &str| expand(template, &groups);
+    /// The series of an attribute with these groups. Text has none, unless the rule has a value.
+    pub(super) fn series(&self, attribute: &Attribute<'_>, groups: &Groups<'_>) -> Option<Series> {
+        let expand = |template: &str| expand(template, groups);
 
         let value = match &self.value {
             Some(template) => expand(template)?.trim().parse::<f64>().ok()? * self.value_factor,
@@ -149,20 +140,9 @@ impl Rule {
         })
     }
 
-    /// A pattern keeps the memory of its last match, which can be megabytes. A copy frees it.
-    fn matcher(&self) -> Regex {
-        self.pattern.clone()
-    }
-
     fn name_of(&self, attribute: &Attribute<'_>) -> String {
         if self.uses_snake_case { snake_case(attribute.name) } else { attribute.name.to_owned() }
     }
-}
-
-/// Compiles a pattern, which then matches in linear time.
-pub(super) fn compile(pattern: &str) -> Result<Regex, String> {
-    let compiled = RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build();
-    compiled.map_err(|error| format!("the pattern is not supported: {error}"))
 }
 
 /// The text of a key, unless it is missing or null.
@@ -183,14 +163,8 @@ pub(super) fn switch(keys: &Map, key: &str) -> Result<bool, String> {
     }
 }
 
-/// In Java `\<` and `\>` are those characters, and here they would be word boundaries.
-fn to_own_syntax(pattern: &str) -> String {
-    let parts = pattern.split(r"\\").map(|part| part.replace(r"\<", "<").replace(r"\>", ">"));
-    parts.collect::<Vec<_>>().join(r"\\")
-}
-
 /// Replaces `$1` and `${name}` as Java's `Matcher` does. Returns `None` where that throws.
-fn expand(template: &str, groups: &Captures<'_>) -> Option<String> {
+fn expand(template: &str, groups: &Groups<'_>) -> Option<String> {
     let mut expanded = String::new();
     let mut characters = template.chars().peekable();
     while let Some(character) = characters.next() {
@@ -198,19 +172,20 @@ fn expand(template: &str, groups: &Captures<'_>) -> Option<String> {
             '\\' => expanded.push(characters.next()?),
             '$' if characters.next_if_eq(&'{').is_some() => {
                 let name: String = characters.by_ref().take_while(|it| *it != '}').collect();
-                expanded += groups.name(&name).map_or("", |group| group.as_str());
+                expanded += groups.named(&name).unwrap_or_default();
             }
             '$' => {
                 // A further digit belongs to the number only if there is such a group.
                 let extend = |number: usize, digit: &char| {
-                    Some(10 * number + digit.to_digit(10)? as usize).filter(|it| *it < groups.len())
+                    Some(10 * number + digit.to_digit(10)? as usize)
+                        .filter(|it| groups.get(*it).is_some())
                 };
                 let mut number = extend(0, &characters.next()?)?;
                 while let Some(longer) = characters.peek().and_then(|it| extend(number, it)) {
                     number = longer;
                     characters.next();
                 }
-                expanded += groups.get(number).map_or("", |group| group.as_str());
+                expanded += groups.get(number)?;
             }
             _ => expanded.push(character),
         }

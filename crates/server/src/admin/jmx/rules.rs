@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use super::beans::{Bean, DOMAIN};
 use super::object_name::ObjectName;
+use super::pattern::TooSlow;
 use super::rule::{Attribute, Rule, Series, SeriesType, switch};
 use super::yaml::{self, Map, Node};
 use crate::metrics::Family;
@@ -24,11 +25,6 @@ const EXCLUDED: [&str; 2] = ["excludeObjectNames", "blacklistObjectNames"];
 const EXCLUDED_ATTRIBUTES: &str = "excludeObjectNameAttributes";
 const LOWER_CASE_NAMES: &str = "lowercaseOutputName";
 const LOWER_CASE_LABELS: &str = "lowercaseOutputLabelNames";
-
-/// The rules have not finished by their deadline.
-#[derive(Debug, thiserror::Error)]
-#[error("the rules take too long; remove those that are not for ZooKeeper")]
-pub(super) struct TooSlow;
 
 /// A rule file of the JMX exporter.
 pub struct JmxRules {
@@ -129,12 +125,9 @@ impl JmxRules {
         let excluded = Vec::from_iter(excluded.map(|(_, attributes)| attributes));
 
         for (name, value) in &bean.attributes {
-            if Instant::now() >= deadline {
-                return Err(TooSlow);
-            }
-
             if !excluded.iter().any(|attributes| attributes.contains(*name))
-                && let Some(series) = self.series(&Attribute { bean, prefix, name, value })
+                && let Some(series) =
+                    self.series(&Attribute { bean, prefix, name, value }, deadline)?
             {
                 page.add(series);
             }
@@ -143,11 +136,24 @@ impl JmxRules {
     }
 
     /// The first rule that matches decides, even if it gives no series.
-    fn series(&self, attribute: &Attribute<'_>) -> Option<Series> {
-        let mut rules = self.rules.iter();
-        let (rule, line) = rules.find_map(|rule| Some((rule, rule.matching_line(attribute)?)))?;
-        let mut series = rule.series(attribute, &line)?;
+    fn series(
+        &self,
+        attribute: &Attribute<'_>,
+        deadline: Instant,
+    ) -> Result<Option<Series>, TooSlow> {
+        for rule in &self.rules {
+            if Instant::now() >= deadline {
+                return Err(TooSlow);
+            }
 
+            if let Some(groups) = rule.groups(attribute)? {
+                return Ok(rule.series(attribute, &groups).map(|series| self.apply_case(series)));
+            }
+        }
+        Ok(None)
+    }
+
+    fn apply_case(&self, mut series: Series) -> Series {
         if self.has_lower_case_names {
             series.name.make_ascii_lowercase();
         }
@@ -155,7 +161,7 @@ impl JmxRules {
             let labels = series.labels.into_iter();
             series.labels = labels.map(|(key, value)| (key.to_ascii_lowercase(), value)).collect();
         }
-        Some(series)
+        series
     }
 }
 
@@ -313,7 +319,7 @@ mod tests {
             (format!("rules: [{{pattern: '{}'}}]", "(a)".repeat(33)), "more than 32 groups"),
             ("<<: {httpServer: {}}".to_owned(), "httpServer"),
             ("rules: []\n---\nhttpServer: {}".to_owned(), "one document"),
-            ("rules: [{}, {pattern: '(?!a)'}]".to_owned(), "rule 2: the pattern"),
+            ("rules: [{}, {pattern: '(?a)'}]".to_owned(), "rule 2: the pattern"),
             ("rules: [{pattern: '(a{999}){999}'}]".to_owned(), "size limit"),
             ("rules:\n- a\n b: c".to_owned(), "line 3"),
             (format!("a: {}", "[".repeat(100) + &"]".repeat(100)), "too deeply"),
