@@ -21,6 +21,7 @@
 mod combining;
 pub(crate) mod compactor;
 mod completions;
+mod election_times;
 mod eviction;
 mod flush_queue;
 mod follower_lag;

@@ -4,10 +4,11 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Now, ServerId, Zxid};
-use node::zab::{ElectionCause, Packet, StepDownReason};
+use node::zab::Packet;
 use node::{AppendBatch, DiskOp, Effect, Input, PeerInput, PeerMessage, ServerCore, ServerMode};
 use wire::{LeaseRequest, Limits, Reader, TxnHeader};
 
+use super::election_times::{ElectionTimes, sample_since};
 use super::follower_lag::FollowerLag;
 use super::links::PeerLinks;
 use super::shell::Connections;
@@ -26,11 +27,11 @@ const SURVEYED_MAX: usize = 1024;
 pub(crate) struct Transfers(AtomicU64);
 
 impl Transfers {
-    /// Runs a transfer, and samples how many are in progress.
+    /// Runs a transfer, and samples how many are in progress at its start and at its end.
     pub(crate) fn run<T>(&self, summary: Summary, to: &Metrics, send: impl FnOnce() -> T) -> T {
         to.sample(summary, self.0.fetch_add(1, Ordering::Relaxed) + 1);
         let result = send();
-        self.0.fetch_sub(1, Ordering::Relaxed);
+        to.sample(summary, self.0.fetch_sub(1, Ordering::Relaxed) - 1);
         result
     }
 }
@@ -46,10 +47,7 @@ pub(crate) struct EffectContext<'c> {
 /// The timestamps needed for a member's quorum metrics.
 #[derive(Default)]
 pub(crate) struct QuorumMetrics {
-    /// When the election started.
-    looking_since_ms: Option<i64>,
-    /// When the election ended and synchronization started.
-    syncing_since_ms: Option<i64>,
+    pub(crate) election: ElectionTimes,
     is_leader: bool,
     is_follower: bool,
     /// The last zxid and the proposal time of each uncommitted batch.
@@ -61,33 +59,22 @@ pub(crate) struct QuorumMetrics {
 }
 
 impl QuorumMetrics {
-    /// The duration of the last election, once it has ended.
-    pub(crate) fn election_ms(&self) -> Option<i64> {
-        Some(self.syncing_since_ms? - self.looking_since_ms?)
-    }
-
     pub(crate) fn record_effect(&mut self, effect: &Effect, cx: &EffectContext<'_>) {
         let EffectContext { now_ms, recorder, .. } = *cx;
 
         match effect {
-            Effect::StartElection(cause) => {
-                recorder.add(Counter::LookingCount, 1);
-                if *cause == Some(ElectionCause::SteppedDown(StepDownReason::QuorumLost)) {
-                    recorder.add(Counter::QuitLeadingDueToDisloyalVoter, 1);
-                }
-
-                *self =
-                    QuorumMetrics { looking_since_ms: Some(now_ms), ..QuorumMetrics::default() };
+            Effect::StartElection(_) => {
+                *self = QuorumMetrics { election: self.election, ..QuorumMetrics::default() };
+                self.election.record_looking(now_ms, recorder);
             }
             // The first effect after an election: `Connect` in a learner, `SaveAcceptedEpoch` in
             // the leader.
             Effect::Connect(_)
             | Effect::ConnectToMaster(_)
-            | Effect::Disk(DiskOp::SaveAcceptedEpoch(_))
-                if self.syncing_since_ms.is_none() =>
-            {
-                self.syncing_since_ms = Some(now_ms);
-                sample_since(recorder, Summary::ElectionTime, self.looking_since_ms, now_ms);
+            | Effect::Disk(DiskOp::SaveAcceptedEpoch(_)) => {
+                let is_observer =
+                    cx.links.view().membership.committed.observers.contains(&cx.links.me);
+                self.election.record_elected(is_observer, now_ms, recorder);
             }
             Effect::StartServing(mode, _) => self.record_serving(*mode, cx),
             Effect::Append(append) => self.record_append(append, now_ms, recorder),
@@ -103,17 +90,7 @@ impl QuorumMetrics {
             self.followers.track(cx.links.me);
         }
 
-        let sample = |summary, since_ms| sample_since(cx.recorder, summary, since_ms, cx.now_ms);
-        match mode {
-            ServerMode::Following => sample(Summary::FollowerSyncTime, self.syncing_since_ms),
-            ServerMode::Observing => sample(Summary::ObserverSyncTime, self.syncing_since_ms),
-            ServerMode::Standalone | ServerMode::Looking | ServerMode::Leading => {}
-            // The server still has no leader, so its unavailability has not ended.
-            ServerMode::ReadOnly => return,
-        }
-
-        sample(Summary::UnavailableTime, self.looking_since_ms);
-        sample(Summary::LeaderUnavailableTime, self.looking_since_ms);
+        self.election.record_serving(mode, cx.now_ms, cx.recorder);
     }
 
     fn record_append(&mut self, append: &AppendBatch, now_ms: i64, recorder: &Recorder) {
@@ -143,9 +120,10 @@ impl QuorumMetrics {
         match packet {
             Packet::Diff(_) | Packet::Trunc(_) => {
                 recorder.add(Counter::DiffCount, 1);
-                // A DIFF from memory is queued at once.
+                // A DIFF from memory is queued at once, so it ends as it starts.
                 let others = links.diffs.0.load(Ordering::Relaxed);
                 recorder.sample(Summary::InflightDiffCount, others + 1);
+                recorder.sample(Summary::InflightDiffCount, others);
             }
             Packet::NewLeader(..) => {
                 self.followers
@@ -171,14 +149,14 @@ impl QuorumMetrics {
     pub(crate) fn record_input(&mut self, input: &Input, me: ServerId, now: Now, to: &Recorder) {
         match input {
             Input::Peer(PeerInput::Message(from, PeerMessage::Zab(packet))) => match packet {
-                Packet::Proposal(_, txn) => {
+                // As in Java, the proposals of a DIFF do not count.
+                Packet::Proposal(_, txn) if self.is_follower => {
                     to.add(Counter::LearnerProposalReceivedCount, 1);
-                    if self.is_follower
-                        && let Some(time_ms) = timestamp(txn)
-                    {
+                    if let Some(time_ms) = timestamp(txn) {
                         sample_age(to, Summary::ProposalLatency, time_ms, now);
                     }
                 }
+                Packet::LeaderInfo(..) => self.election.record_syncing(now.mono_ms),
                 Packet::LearnerInfo(_) => self.followers.retain(|server| server != *from),
                 Packet::Ack(zxid) => self.followers.record_ack(*from, *zxid, now.mono_ms, to),
                 _ => {}
@@ -232,11 +210,5 @@ fn timestamp(txn: &[u8]) -> Option<i64> {
 fn sample_age(recorder: &Recorder, summary: Summary, time_ms: i64, now: Now) {
     if let Ok(age_ms) = u64::try_from(now.wall_ms.saturating_sub(time_ms)) {
         recorder.sample(summary, age_ms);
-    }
-}
-
-fn sample_since(recorder: &Recorder, summary: Summary, since_ms: Option<i64>, now_ms: i64) {
-    if let Some(since_ms) = since_ms {
-        recorder.sample(summary, u64::try_from(now_ms - since_ms).unwrap_or(0));
     }
 }

@@ -85,7 +85,7 @@ metrics! {
         DiffCount = "diff_count",
         /// Admitted handshakes that asked to resume a session.
         ConnectionRevalidateCount = "connection_revalidate_count",
-        /// Times that a leader stepped down, or gave up its new epoch, for lack of a quorum.
+        /// Times that a new leader gave up because of `leader.maxTimeToWaitForEpoch`.
         QuitLeadingDueToDisloyalVoter = "quit_leading_due_to_disloyal_voter",
         /// Faults that stopped the server.
         UnrecoverableErrorCount = "unrecoverable_error_count",
@@ -115,7 +115,7 @@ metrics! {
         LookingCount = "looking_count",
         /// Snapshot commands rejected by their rate limit.
         SnapshotRateLimitedCount = "snapshot_rate_limited_count",
-        /// Proposals received as learner.
+        /// Proposals received as follower, after synchronizing.
         LearnerProposalReceivedCount = "learner_proposal_received_count",
         /// Digest mismatches detected.
         DigestMismatchesCount = "digest_mismatches_count",
@@ -156,7 +156,7 @@ metrics! {
         SocketClosingTime = "socket_closing_time",
         /// Leader only: time to prepare and propose a batch.
         ProposalProcessTime = "proposal_process_time",
-        /// Time from the start of an election until serving; the same as `unavailable_time`.
+        /// New leader only: its `unavailable_time`.
         LeaderUnavailableTime = "leader_unavailable_time",
         /// Watches fired by one creation.
         NodeCreatedWatchCount = "node_created_watch_count",
@@ -180,7 +180,7 @@ metrics! {
         PrepProcessorQueueSize = "prep_processor_queue_size",
         /// Time of one fsync of the log.
         FsyncTime = "fsynctime",
-        /// Snapshots being sent to learners, when one starts.
+        /// Snapshots being sent to learners, when one starts or ends.
         InflightSnapCount = "inflight_snap_count",
         /// Members only: waiting reads that one commit batch has released.
         ReadsIssuedFromSessionQueue = "reads_issued_from_session_queue",
@@ -190,7 +190,7 @@ metrics! {
         LearnerRequestProcessorQueueSize = "learner_request_processor_queue_size",
         /// Time to write a snapshot.
         SnapshotTime = "snapshottime",
-        /// Time from the start of an election until this server serves with a quorum.
+        /// Time from the start, or the loss of a leader, until this server serves with a quorum.
         UnavailableTime = "unavailable_time",
         /// Transactions replayed at startup.
         StartupTxnsLoaded = "startup_txns_loaded",
@@ -212,11 +212,11 @@ metrics! {
         CommitProcessTime = "commit_process_time",
         /// Time to load the database: at startup, or again after a TRUNC or a failed SNAP.
         DbInitTime = "dbinittime",
-        /// DIFFs being sent to learners, when one starts.
+        /// DIFFs being sent to learners, when one starts or ends.
         InflightDiffCount = "inflight_diff_count",
         /// Bytes queued for a client.
         NettyQueuedBufferCapacity = "netty_queued_buffer_capacity",
-        /// Duration of an election.
+        /// Voters only: duration of an election.
         ElectionTime = "election_time",
         /// Members only: committed transactions that wait to be applied; the same as
         /// `write_commit_proc_issued`.

@@ -21,6 +21,7 @@ mod metrics;
 mod overload;
 mod ports;
 mod prometheus;
+mod quorum_metrics;
 mod reclaiming;
 mod refusals;
 mod support;

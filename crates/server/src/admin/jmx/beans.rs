@@ -238,7 +238,7 @@ impl BeanSource {
             bean.add("LogDirSize", sizes.log_dir_bytes);
         }
 
-        let election_ms = driver.lock().quorum_metrics.election_ms();
+        let election_ms = driver.lock().quorum_metrics.election.took_ms();
         if matches!(mode, Mode::Leader | Mode::Follower) {
             bean.add("ElectionTimeTaken", election_ms.unwrap_or(-1));
         }
