@@ -55,7 +55,7 @@ pub use state::ephemerals::EphemeralCursor;
 pub use state::options::Options;
 pub use state::owner::{ExtendedTypes, Owner, TTL_MS_MAX, is_ttl_owner};
 pub use state::quota::Limits as QuotaLimits;
-pub use state::tree::{NodeRef, Tree};
+pub use state::tree::{NodeRef, Tree, TtlChanges};
 pub use store::footprint::Footprint;
 pub use txn::apply::{Change, ChangeKind, Outcome, Replayed};
 pub use txn::forecast::DigestForecast;

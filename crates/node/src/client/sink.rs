@@ -154,6 +154,9 @@ pub trait Monitor {
     /// Called before a committed transaction is applied.
     fn on_commit(&mut self, _header: &TxnHeader) {}
 
+    /// Called after a commit batch that has created or deleted TTL nodes.
+    fn on_ttl_changes(&mut self, _changes: tree::TtlChanges) {}
+
     /// Called before a write is prepared or forwarded to the leader.
     fn on_write_started(&mut self, _write: &ClientWrite<'_>) {}
 

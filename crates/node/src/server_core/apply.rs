@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 
 use base::{Capabilities, Zxid};
-use tree::{AclCache, Change, ConnId, Outcome, Rules, Tree, Watches, permits};
+use tree::{AclCache, Change, ConnId, Outcome, Rules, Tree, TtlChanges, Watches, permits};
 use wire::{ErrorCode, EventType, LogEntry, OpCode, Perms, WatcherEvent};
 
 use super::{ApplyContext, Context, ServerCore};
@@ -103,6 +103,11 @@ impl ServerCore {
             }
         }
         self.apply_upto(cx, committed);
+
+        let ttl_changes = cx.replica.tree.take_ttl_changes();
+        if ttl_changes != TtlChanges::default() {
+            cx.sink.on_ttl_changes(ttl_changes);
+        }
 
         self.complete_syncs(&mut cx.shared());
         self.send_lease_replies(&mut cx.shared());

@@ -14,7 +14,7 @@ use compat::configuration::document::replace;
 use compat::workspace::root;
 use config::table::{self, Key, Scope, Support};
 use server::metrics::{
-    Counter, CounterSet, GAUGES, Operation, OwnMetric, Refusal, Summary, SummarySet,
+    Counter, CounterSet, GAUGES, OpCount, Operation, OwnMetric, Refusal, Summary, SummarySet,
 };
 
 /// An option that this many commands have is listed once, as a shared option.
@@ -111,6 +111,8 @@ fn the_metrics_page_is_current() {
     for it in SummarySet::ALL {
         add("SummarySet", it, it.name(), summary(it.has_percentiles()), it.meaning());
     }
+    let op_count_row = |it: &OpCount| format!("| `{}` | counter | {} |\n", it.name(), it.meaning());
+    recorded.extend(OpCount::ALL.iter().map(op_count_row));
     recorded.sort();
     zero.sort();
     let gauges = GAUGES.iter().map(|(name, meaning)| format!("| `{name}` | gauge | {meaning} |\n"));

@@ -58,7 +58,11 @@ impl DriverShell<'_> {
         for run in batch.chunk_by(|left, right| left.op == right.op) {
             let op = run[0].op;
             let count = run.len() as u64;
-            recorder.count_requests(op, count);
+            let rejected = run.iter().filter(|answered| answered.err != 0).count() as u64;
+            recorder.count_requests(op, count - rejected);
+            if rejected > 0 {
+                recorder.count_rejected_requests(op, rejected);
+            }
             writes += if op.is_write() { count } else { 0 };
 
             // A handshake is no request, so the sampler does not see it.

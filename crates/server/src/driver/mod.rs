@@ -190,6 +190,9 @@ impl Driver {
             audit,
         };
 
+        // As in Java, the transactions that the start has replayed count too.
+        state.recorder.ttl_nodes_changed(shared.replica.write().tree.take_ttl_changes());
+
         Driver {
             inbox: Inbox::new(shared.backpressure.clone()),
             state: Mutex::new(state),

@@ -7,7 +7,7 @@ use node::{
     Admission, ClientWrite, Completion, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
     Replica, SlowRequest,
 };
-use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
+use tree::{Change, ConnId, Outcome, SessionTracker, Tree, TtlChanges};
 use wire::admin::AdminRequest;
 use wire::{ErrorCode, EventType, LogEntry, TxnHeader};
 
@@ -130,6 +130,10 @@ impl Monitor for DriverShell<'_> {
 
         let age_ms = u64::try_from(self.now.wall_ms.saturating_sub(header.time_ms)).ok();
         self.turn.record_commit(age_ms);
+    }
+
+    fn on_ttl_changes(&mut self, changes: TtlChanges) {
+        self.recorder.ttl_nodes_changed(changes);
     }
 
     fn on_write_started(&mut self, write: &ClientWrite<'_>) {

@@ -1,5 +1,5 @@
 //! Converts the metrics to families, with the names, types and labels of ZooKeeper's Prometheus
-//! provider.
+//! provider. They are those of 3.9, also for the counters that 3.10 has added (C-251).
 
 use platform::memory::RssGauge;
 
@@ -7,6 +7,7 @@ use super::decimal::approximate;
 use super::family::{Family, Sample};
 use super::gauges::{FileDescriptors, GAUGES, GaugeValues, NamespaceQuota};
 use super::names::{Counter, CounterSet, Summary, SummarySet};
+use super::op_counts::OpCount;
 use super::snapshot::{Sampled, Snapshot};
 use super::window::Distributions;
 
@@ -29,6 +30,13 @@ impl Snapshot {
         let counters = Counter::ALL.iter().map(|it| {
             Family::single(it.name(), it.meaning(), Sample::Counter(approximate(self.counter(*it))))
         });
+        let op_counts = OpCount::ALL.iter().map(|it| {
+            Family::single(
+                it.name(),
+                it.meaning(),
+                Sample::Counter(approximate(self.op_count(*it))),
+            )
+        });
         let counter_sets = CounterSet::ALL.iter().map(|set| {
             let mut family = Family::new(set.name(), set.meaning());
             for (key, count) in self.counter_set(*set) {
@@ -49,7 +57,7 @@ impl Snapshot {
             family
         });
 
-        counters.chain(counter_sets).chain(summaries).chain(summary_sets).collect()
+        counters.chain(op_counts).chain(counter_sets).chain(summaries).chain(summary_sets).collect()
     }
 
     /// The gauges.

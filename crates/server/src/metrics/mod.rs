@@ -19,6 +19,7 @@ mod family;
 mod gauges;
 mod histogram;
 mod names;
+mod op_counts;
 mod own_cells;
 mod own_names;
 mod recorder;
@@ -40,6 +41,7 @@ pub use gauges::{
     QuorumGauges, SessionGauges, TreeGauges,
 };
 pub use names::{Counter, CounterSet, Summary, SummarySet, namespace};
+pub use op_counts::OpCount;
 pub use own_names::{Operation, OwnMetric, Refusal};
 pub use recorder::{Recorder, SET_KEYS_MAX};
 pub use registry::Metrics;

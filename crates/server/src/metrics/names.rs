@@ -1,5 +1,6 @@
 //! The metric names, in the order in which Apache ZooKeeper 3.9.5 happens to print its hash tables,
-//! so that the `mntr` output of both servers lines up in a diff.
+//! so that the `mntr` output of both servers lines up in a diff. Those that 3.10 has added come
+//! last.
 //!
 //! Times are in milliseconds and sizes in bytes. All other values are counts.
 
@@ -145,6 +146,10 @@ metrics! {
         TlsHandshakeExceeded = "tls_handshake_exceeded",
         /// Requests from learners to revalidate a session.
         RevalidateCount = "revalidate_count",
+        /// TTL znodes created, also by other members' clients and by replaying the log.
+        TtlNodeCreatedCount = "ttl_node_created_count",
+        /// TTL znodes deleted or expired, also on other members and by replaying the log.
+        TtlNodeDeletedCount = "ttl_node_deleted_count",
     }
 }
 

@@ -57,7 +57,10 @@ impl Buckets {
 }
 
 pub(super) struct OwnCells {
+    /// The executed requests. They are apart from the rejected ones because a difference of two
+    /// cells, which are read at different moments, could decrease.
     pub(super) requests: [AtomicU64; OPCODE_SLOTS],
+    pub(super) rejected: [AtomicU64; Operation::ALL.len()],
     pub(super) durations: [Buckets; Operation::ALL.len()],
     /// Indexed by the absolute value of the code.
     pub(super) errors: [AtomicU64; ERROR_CODES],
@@ -70,6 +73,7 @@ impl OwnCells {
     pub(super) const fn new() -> OwnCells {
         OwnCells {
             requests: [const { AtomicU64::new(0) }; _],
+            rejected: [const { AtomicU64::new(0) }; _],
             durations: [const { Buckets::new() }; _],
             errors: [const { AtomicU64::new(0) }; _],
             refusals: [const { AtomicU64::new(0) }; _],
@@ -80,6 +84,7 @@ impl OwnCells {
 
     pub(super) fn clear(&self) {
         self.requests.iter().chain(&self.errors).chain(&self.refusals).for_each(zero);
+        self.rejected.iter().for_each(zero);
         zero(&self.large_lists);
         self.durations.iter().chain([&self.fsyncs]).for_each(Buckets::clear);
     }
@@ -89,8 +94,9 @@ impl OwnCells {
     pub(super) fn families(all: &[&OwnCells]) -> Vec<Family> {
         let requests = Operation::ALL.iter().map(|group| {
             let ops = OpCode::ALL.iter().filter(|op| Operation::of(**op) == *group);
-            let count = ops.map(|op| total(all, |it| &it.requests[opcode_slot(*op)])).sum();
-            ([group.name().into()], Sample::Counter(approximate(count)))
+            let executed: u64 = ops.map(|op| total(all, |it| &it.requests[opcode_slot(*op)])).sum();
+            let rejected = total(all, |it| &it.rejected[group.index()]);
+            ([group.name().into()], Sample::Counter(approximate(executed + rejected)))
         });
         let durations = Operation::ALL
             .iter()

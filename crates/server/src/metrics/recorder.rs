@@ -9,6 +9,7 @@ use std::sync::atomic::{
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tree::TtlChanges;
 use wire::OpCode;
 
 use super::cells::{Cells, bump, zero};
@@ -303,10 +304,22 @@ impl Recorder {
         bump(fraction_us, whole_us(time).wrapping_mul(weight));
     }
 
-    /// Counts answered requests by their operation.
+    /// Counts requests that were executed and answered, by their operation.
     #[inline]
     pub fn count_requests(&self, op: OpCode, count: u64) {
         bump(&self.shard().own.requests[opcode_slot(op)], count);
+    }
+
+    /// Counts requests that were answered with an error instead of being executed.
+    #[cold]
+    pub fn count_rejected_requests(&self, op: OpCode, count: u64) {
+        bump(&self.shard().own.rejected[Operation::of(op).index()], count);
+    }
+
+    /// Counts the TTL znodes that transactions have created and deleted.
+    pub fn ttl_nodes_changed(&self, changes: TtlChanges) {
+        self.add(Counter::TtlNodeCreatedCount, changes.created);
+        self.add(Counter::TtlNodeDeletedCount, changes.deleted);
     }
 
     /// Records the duration of a request that stands for `weight` requests.

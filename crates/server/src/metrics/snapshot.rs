@@ -9,6 +9,7 @@ use super::decimal::average;
 use super::gauges::GaugeValues;
 use super::histogram::{Distribution, Histogram};
 use super::names::{Counter, CounterSet, Summary, SummarySet};
+use super::op_counts::OpCount;
 use super::recorder::{Keyed, Set, Shard};
 use super::value::{Entry, Value};
 
@@ -17,6 +18,7 @@ type ByKey<T> = BTreeMap<Box<str>, T>;
 /// The metrics of all threads since the last reset.
 pub struct Snapshot {
     counters: Vec<u64>,
+    op_counts: Vec<u64>,
     summaries: Vec<Sampled>,
     fractions_us: Vec<u64>,
     counter_sets: Vec<ByKey<u64>>,
@@ -67,6 +69,7 @@ impl Snapshot {
 
         Self {
             counters: Counter::ALL.iter().map(|counter| count(&live, *counter)).collect(),
+            op_counts: OpCount::sum_all(&live),
             summaries: Summary::ALL.iter().map(|summary| sampled(&live, *summary)).collect(),
             fractions_us: Summary::ALL.iter().map(|it| fraction_us(&live, *it)).collect(),
             counter_sets,
@@ -79,6 +82,12 @@ impl Snapshot {
     #[must_use]
     pub fn counter(&self, counter: Counter) -> u64 {
         self.counters[counter.index()]
+    }
+
+    /// The number of executed requests.
+    #[must_use]
+    pub fn op_count(&self, count: OpCount) -> u64 {
+        self.op_counts[count.index()]
     }
 
     /// The samples of a summary.
@@ -118,6 +127,9 @@ impl Snapshot {
 
         for counter in Counter::ALL {
             entries.push(Entry::new(counter.name(), self.counter(*counter)));
+        }
+        for count in OpCount::ALL {
+            entries.push(Entry::new(count.name(), self.op_count(*count)));
         }
         for set in CounterSet::ALL {
             for (key, value) in self.counter_set(*set) {

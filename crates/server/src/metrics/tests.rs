@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// The `mntr` keys of a standalone Apache ZooKeeper 3.9.5 whose sets are empty.
+/// The `mntr` keys of a standalone Apache ZooKeeper 3.9.5 whose sets are empty. The counters
+/// that 3.10.0 has added follow the others.
 const JAVA_KEYS: &str = include_str!("fixtures/standalone-mntr-keys.txt");
 
 fn entries(metrics: &Metrics, gauges: &GaugeValues) -> Vec<String> {

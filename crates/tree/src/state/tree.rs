@@ -50,6 +50,15 @@ pub(crate) struct NewNode<'a> {
     pub(crate) digest: NodeDigest,
 }
 
+/// The TTL nodes that transactions have created and deleted, for the metrics.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TtlChanges {
+    /// The number of creations. Loading a snapshot creates nothing.
+    pub created: u64,
+    /// The number of deletions, by a client or by the reaper.
+    pub deleted: u64,
+}
+
 /// The replicated state of a server: znodes and sessions.
 ///
 /// Reads take `&self`. The state changes only through transactions: see
@@ -65,6 +74,7 @@ pub struct Tree {
     ephemeral_count: usize,
     /// Container and TTL nodes, which the reaper checks.
     pub(crate) reapable: BTreeSet<NodeId>,
+    pub(crate) ttl_changes: TtlChanges,
     pub(crate) limited: LimitedPaths,
     pub(crate) digest: u64,
     pub(crate) last_zxid: Zxid,
@@ -112,6 +122,7 @@ impl Tree {
             ephemerals: BTreeMap::new(),
             ephemeral_count: 0,
             reapable: BTreeSet::new(),
+            ttl_changes: TtlChanges::default(),
             limited: LimitedPaths::default(),
             digest: if options.digest_disabled { 0 } else { digest::contribution(prefix, &stat) },
             last_zxid: Zxid::ZERO,
@@ -214,6 +225,11 @@ impl Tree {
     #[must_use]
     pub fn ephemeral_count(&self) -> usize {
         self.ephemeral_count
+    }
+
+    /// Returns the changes since the last call, including those of replayed transactions.
+    pub fn take_ttl_changes(&mut self) -> TtlChanges {
+        core::mem::take(&mut self.ttl_changes)
     }
 
     /// Number of sessions.
@@ -420,8 +436,12 @@ impl Tree {
         match Owner::read(stat.ephemeral_owner, self.options.types) {
             Owner::Persistent => {}
             Owner::Session(session) => self.remove_ephemeral(session, id),
-            Owner::Container | Owner::Ttl(_) => {
+            Owner::Container => {
                 self.reapable.remove(&id);
+            }
+            Owner::Ttl(_) => {
+                self.reapable.remove(&id);
+                self.ttl_changes.deleted += 1;
             }
         }
         data_len

@@ -330,6 +330,7 @@ impl Tree {
         let digest = self.digest_of(path, prefix, &stat);
         let new_node = NewNode { path, name, data, acl, stat, digest };
         let id = self.insert_node(parent_id, lookup, &new_node);
+        self.ttl_changes.created += u64::from(matches!(creation.owner, Owner::Ttl(_)));
 
         // Read the stat first: the quota update overwrites a new stats node at once.
         let stat = self.node_ref(id).stat();

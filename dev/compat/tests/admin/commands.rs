@@ -8,7 +8,7 @@ use compat::{JAVA, Kind, Server, wait_until};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
-use crate::support::{DEADLINE, SUPER, command, request, start, start_ensemble};
+use crate::support::{DEADLINE, SUPER, command, is_new_in_3_10, request, start, start_ensemble};
 
 /// The names and aliases of the commands that need no authentication, and some mistakes. The resets
 /// come last.
@@ -52,7 +52,7 @@ fn describe(path: &str, value: &Value, lines: &mut BTreeSet<String>) {
 }
 
 /// False for the lines that are not compared: a JVM's properties, the keys of metric sets (C-043),
-/// and the connections of the harness's four-letter words, which Java may still list.
+/// 3.10's metrics, and the connections of the harness's four-letter words, which Java may still list.
 fn is_compared(line: &str) -> bool {
     let is_property = line.starts_with("sysp.") || line.starts_with("system_properties.");
     let is_set = ["_per_namespace", "_learner_handler_qp_", "_ack_latency"]
@@ -61,7 +61,7 @@ fn is_compared(line: &str) -> bool {
     let is_jvm =
         is_property && !line.contains("p.zookeeper.admin.") && !line.contains("p.user.dir");
     let is_sessionless = line.ends_with("last_operation: null") || line.ends_with("timeout: 10000");
-    !is_set && !is_jvm && !is_sessionless
+    !is_set && !is_jvm && !is_sessionless && !is_new_in_3_10(line)
 }
 
 fn survey(server: &Server) -> Result<BTreeSet<String>> {

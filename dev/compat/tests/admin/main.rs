@@ -18,6 +18,7 @@ mod large_lists;
 mod listings;
 mod memory;
 mod metrics;
+mod operation_counts;
 mod overload;
 mod ports;
 mod prometheus;

@@ -16,8 +16,8 @@ use server::metrics::OwnMetric;
 use wire::{AuthPacket, CreateMode, OpCode, ReplyHeader, RequestHeader};
 
 use crate::support::{
-    DEADLINE, SUPER, command, connect, name_of, prometheus_lines, request, sample, samples,
-    settings, start, start_with_observer,
+    DEADLINE, SUPER, command, connect, is_new_in_3_10, name_of, prometheus_lines, request, sample,
+    samples, settings, start, start_with_observer,
 };
 
 /// The metrics that need TLS or a damaged server, each with the test that moves it.
@@ -190,6 +190,7 @@ fn a_workload_moves_exactly_the_metrics_that_are_not_listed_as_zero() -> Result<
     };
     let mut still = listed("recorded")?;
     still.retain(|name| !has_moved(name) && MOVED_ELSEWHERE.iter().all(|it| it.0 != name));
+    still.retain(|name| !is_new_in_3_10(name));
     ensure!(still.is_empty(), "these have not moved: {still:?}");
     let not_zero: Vec<_> = listed("zero")?.into_iter().filter(has_moved).collect();
     ensure!(not_zero.is_empty(), "these are listed as zero: {not_zero:?}");

@@ -7,7 +7,9 @@ use compat::client::Session;
 use compat::{JAVA, Kind, Server, wait_until};
 use wire::CreateMode;
 
-use crate::support::{DEADLINE, command, prometheus_lines, scrape, start, start_ensemble};
+use crate::support::{
+    DEADLINE, command, is_new_in_3_10, prometheus_lines, scrape, start, start_ensemble,
+};
 
 /// Each series as `TYPE NAME{LABELS}`. Left out are those of the JVM, Rookeeper's own, those per
 /// learner (C-043), and those of the system's own namespace, which Java counts from the start.
@@ -26,6 +28,7 @@ fn series(server: &Server) -> Result<BTreeSet<String>> {
     let skipped =
         [" jvm_", " rookeeper_", " learner_handler_qp_", " ack_latency", "key=\"zookeeper\""];
     all.retain(|it| it.contains(" jvm_pause") || !skipped.iter().any(|part| it.contains(part)));
+    all.retain(|it| !is_new_in_3_10(it));
     if !all.contains("gauge znode_count") {
         // The one gauge that Java does not remove when it stops serving.
         all.remove("gauge outstanding_tls_handshake");

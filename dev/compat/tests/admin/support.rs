@@ -168,3 +168,9 @@ pub fn create_children(
     let body = |n| create_body(&format!("{parent}/{n:0digits$}"), None, CreateMode::Persistent);
     call_all(session, OpCode::Create, (0..count).map(body))
 }
+
+/// True if the text names one of the metrics that 3.9 lacks. `operation_counts` compares those.
+pub fn is_new_in_3_10(text: &str) -> bool {
+    let mut words = text.split([' ', '.']);
+    words.any(|word| word.starts_with("op_count_") || word.starts_with("ttl_node_"))
+}
