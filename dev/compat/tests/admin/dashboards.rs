@@ -1,4 +1,5 @@
-//! The files of `deploy/monitoring` in a real Prometheus, which scrapes three members.
+//! The files of `deploy/monitoring` in a real Prometheus, which scrapes three members, and the
+//! manual's relabeling rule.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,10 +13,12 @@ use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::{ChildProcess, Kind, ports, process, wait_until, workspace};
 use serde_json::Value;
+use wire::CreateMode;
 
 use crate::http::{CA, KEY};
 use crate::support::{
-    DEADLINE, address, connect, create_children, get, limits_line, prometheus_lines, settings,
+    DEADLINE, address, connect, create_children, get, limits_line, prometheus_lines, scrape,
+    settings, start,
 };
 
 fn shipped(name: &str) -> Result<String> {
@@ -39,7 +42,11 @@ impl Prometheus {
         let rules = shipped("alerts.yml")?;
         let rules = rules.split_inclusive('\n').filter(|line| !line.trim().starts_with("for: "));
         fs::write(folder.join("alerts.yml"), rules.collect::<String>())?;
+        Prometheus::start_in(folder)
+    }
 
+    /// Runs the `prometheus.yml` of the folder.
+    fn start_in(folder: &Path) -> Result<Prometheus> {
         let address = SocketAddr::from(([127, 0, 0, 1], ports::free(1)));
         let mut command = Command::new(workspace::cache().join("prometheus/usr/bin/prometheus"));
         command.current_dir(folder).arg(format!("--web.listen-address={address}")).args([
@@ -180,4 +187,57 @@ fn every_query_returns_data_and_killing_members_fires_the_alerts() -> Result<()>
     ])?;
     ensemble[order[1]].kill9()?;
     prometheus.wait_for_alerts(&["LargeChildList", "MemberDown", "NoLeader"])
+}
+
+/// The names of a page's series in 3.10, whose provider appends `_total` to a counter that lacks it.
+fn names_in_3_10(page: &str) -> BTreeSet<String> {
+    let lines = page.lines().filter(|line| !line.starts_with('#'));
+    let names = lines.filter_map(|line| line.split(['{', ' ']).next());
+    let rename = |name: &str| {
+        let is_counter = page.contains(&format!("# TYPE {name} counter\n"));
+        let suffix = if is_counter && !name.ends_with("_total") { "_total" } else { "" };
+        format!("{name}{suffix}")
+    };
+    names.map(rename).collect()
+}
+
+/// C-251
+#[test]
+fn the_manuals_rule_renames_exactly_the_counters() -> Result<()> {
+    let (folder, server) = start(Kind::rookeeper(), &(prometheus_lines() + " enforceQuota=true"))?;
+
+    // One counter exists only after a quota has refused a write.
+    let mut session = Session::open(server.addr(), 30_000)?;
+    for (path, data) in [
+        ("/q", ""),
+        ("/zookeeper/quota/q", ""),
+        ("/zookeeper/quota/q/zookeeper_limits", "count=-1,bytes=-1=;countHardLimit=1"),
+        ("/zookeeper/quota/q/zookeeper_stats", "count=1,bytes=0"),
+    ] {
+        session.create(path, data.as_bytes(), CreateMode::Persistent)?;
+    }
+    ensure!(session.create("/q/over", b"", CreateMode::Persistent).is_err());
+
+    let manual = fs::read_to_string(workspace::root().join("docs/operations/monitoring.md"))?;
+    let job = manual.split("```").find_map(|block| block.strip_prefix("yaml\nscrape_configs:"));
+    let target = address(&server, "metricsProvider.httpPort")?.to_string();
+    let job = job.context("the manual has no job")?.replace("zoo1:7000", &target);
+    let config = format!("global: {{scrape_interval: 1s}}\nscrape_configs:{job}");
+    fs::write(folder.path().join("prometheus.yml"), config)?;
+
+    let prometheus = Prometheus::start_in(folder.path())?;
+    wait_until("the server is scraped", DEADLINE, || prometheus.has_data("up == 1"))?;
+    let stored = prometheus.get("label/__name__/values")?;
+    let mut stored =
+        BTreeSet::from_iter(items(&stored).filter_map(Value::as_str).map(String::from));
+    let mut expected = names_in_3_10(&scrape(&server, "GET /metrics")?.text());
+
+    // Prometheus adds series of its own, and the lists of the busiest paths change with time.
+    for names in [&mut stored, &mut expected] {
+        names.retain(|it| it != "up" && !it.starts_with("scrape_") && !it.contains("_busiest_"));
+    }
+    let differences = Vec::from_iter(stored.symmetric_difference(&expected));
+    ensure!(differences.is_empty(), "{differences:#?}");
+    ensure!(stored.contains("quota_exceeded_error_per_namespace_total"));
+    Ok(())
 }
