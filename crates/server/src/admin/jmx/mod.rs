@@ -4,7 +4,7 @@
 //! # Invariants
 //! - An endpoint that the file protects is not served.
 //! - The page has no path or client address, because the agent's need not have had any.
-//! - The time and the memory for a rule file are linear in its size, which is bounded.
+//! - The size of a rule file, its memory and the time of a scrape are bounded.
 
 mod beans;
 mod object_name;
