@@ -60,7 +60,7 @@ RUN lib=/usr/local/lib/rookeeper bitnami=/opt/bitnami/scripts/zookeeper \
     && ln -s "$lib/entrypoint.sh" /docker-entrypoint.sh \
     && ln -s "$lib/healthcheck.sh" /healthcheck.sh \
     && for version in $(seq -f 3.5.%g 5 10) $(seq -f 3.6.%g 0 4) $(seq -f 3.7.%g 0 2) \
-        $(seq -f 3.8.%g 0 6) $(seq -f 3.9.%g 0 6); do \
+        $(seq -f 3.8.%g 0 6) $(seq -f 3.9.%g 0 7) 3.10.0; do \
         ln -s /opt/rookeeper "/apache-zookeeper-$version-bin" || exit; \
     done \
     && for version in $(seq -f 3.4.%g 9 14); do \

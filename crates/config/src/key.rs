@@ -18,6 +18,8 @@ pub struct Key {
     pub unit: &'static str,
     /// What the key does.
     pub meaning: &'static str,
+    /// Which of the names that match a trailing `*` are known.
+    pub(crate) is_known: fn(&str) -> bool,
     /// Describes the default. `{}` stands for `default_value`.
     pub(crate) default_text: &'static str,
     pub(crate) default_value: &'static dyn Display,
@@ -116,6 +118,7 @@ impl Key {
             support,
             unit,
             meaning,
+            is_known: |_| true,
             default_text,
             default_value: &"",
             upgrade: None,
@@ -141,5 +144,6 @@ impl Key {
 
     pub(crate) fn matches_pattern(&self, name: &str) -> bool {
         self.name.strip_suffix('*').is_some_and(|stem| name.starts_with(stem))
+            && (self.is_known)(name)
     }
 }

@@ -53,6 +53,7 @@ pub use notice::{Notice, Severity};
 pub use origin::Origin;
 pub use reports::disclosed::Disclosed;
 pub use reports::lost_settings::{JavaComparison, LostSetting};
+pub use reports::unknown_protections::UnknownProtection;
 pub use sasl::{OwnTicket, ServerLogin};
 pub use server_config::{Http, ServerConfig};
 pub use settings::Setting;

@@ -9,10 +9,11 @@ use crate::host_env::{HostEnv, read_file};
 use crate::jvm::agents;
 use crate::reports::diagnostics::diagnostics;
 use crate::reports::{lost_settings::unread_settings, upgrade::upgrade_notes};
+use crate::reports::{newer_defaults::newer_defaults, unknown_protections::unknown_protections};
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::{MAX_CLIENT_CNXNS, USUAL_PORT};
 use crate::topics::sessions::{self, TICK_TIME};
-use crate::topics::{directories::DATA_DIR, ensemble, prometheus};
+use crate::topics::{admin, directories::DATA_DIR, ensemble, prometheus};
 use crate::{CommandLine, ConfigError, Dirs, Notice, Origin, ServerConfig};
 
 /// Purge interval for a server without any configuration. With a `zoo.cfg`, purging is opt-in.
@@ -66,6 +67,7 @@ impl ServerConfig {
         let (listen, ensemble) = listen(&settings, &dirs, env)?;
         let config = Self::read(&settings, dirs, sessions, listen, ensemble)?;
         crate::topics::log::check_java_logging(path, &settings, &config, env);
+        admin::warn_if_implicit(&settings, &config);
         Ok(finish(config, settings, line))
     }
 
@@ -130,6 +132,8 @@ fn finish(mut config: ServerConfig, settings: Settings, line: &CommandLine) -> S
     crate::topics::history::warn_if_unused(&settings, &config);
     let diagnostics = diagnostics(&settings, config.ensemble.is_some());
     config.upgrade_notes = upgrade_notes(&settings, &config);
+    config.newer_defaults = newer_defaults(&settings, &config);
+    config.unknown_protections = unknown_protections(&settings);
     let unread = unread_settings(line, &settings);
     let of_agents = agents::configure(line, &mut config);
 
@@ -168,6 +172,7 @@ fn from_operands(
     let data_dir = env.working_dir().join(data_dir);
     let mut config = ServerConfig::standalone(&settings, None, port, data_dir, tick)?;
     config.limits.max_client_cnxns = cnxns.map_or(0, |(cnxns, _)| cnxns.max(0).unsigned_abs());
+    admin::warn_if_implicit(&settings, &config);
     Ok(finish(config, settings, line))
 }
 
@@ -183,7 +188,8 @@ mod tests {
     #[test]
     fn a_minimal_file_leaves_every_default() {
         let expect = ServerConfig::with_defaults(None, 2181, "/data".into());
-        assert_eq!(read("dataDir=/data\nclientPort=2181"), expect);
+        let config = read("dataDir=/data\nclientPort=2181");
+        assert_eq!(ServerConfig { newer_defaults: Vec::new(), ..config }, expect);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::topics::{admin, console, limits, prometheus, request_throttle, sessio
 use crate::{
     Access, Admin, Audit, ConfigError, ConnectionThrottle, Dirs, Ensemble, Features, History,
     JmxExporter, Limits, Listen, LogFormat, Notice, Prometheus, Purge, Reaper, RequestThrottle,
-    Sessions, Snapshots, Tls, TxnLog, WebConsole, Whitelist,
+    Sessions, Snapshots, Tls, TxnLog, UnknownProtection, WebConsole, Whitelist,
 };
 
 /// The complete configuration of a server.
@@ -46,6 +46,10 @@ pub struct ServerConfig {
     pub notices: Vec<Notice>,
     /// One line for each key in use whose effect has changed since the last release.
     pub upgrade_notes: Vec<String>,
+    /// One line for each default in use that differs from that of ZooKeeper 3.10.
+    pub newer_defaults: Vec<String>,
+    /// The unknown keys that look like a protection.
+    pub unknown_protections: Vec<UnknownProtection>,
 }
 
 /// The HTTP ports. All are closed by default.
@@ -157,6 +161,8 @@ impl ServerConfig {
             features,
             notices: Vec::new(),
             upgrade_notes: Vec::new(),
+            newer_defaults: Vec::new(),
+            unknown_protections: Vec::new(),
         })
     }
 }
@@ -327,8 +333,40 @@ mod tests {
             ("admin.enableServer=false\nadmin.serverPort=9", None),
             ("admin.enableServer=true", Some("0.0.0.0:8080")),
             ("admin.serverPort=9", Some("0.0.0.0:9")),
+            ("admin.enableServer=no\nadmin.serverPort=9", None),
+            ("admin.enableServer=OFF", None),
+            ("admin.enableServer=0", None),
+            ("admin.enableServer=false # not needed", None),
+            ("admin.enableServer=\"false\"", None),
+            ("admin.enableServer=yes", Some("0.0.0.0:8080")),
         ] {
             assert_eq!(address(read(text).unwrap()).as_deref(), expect, "{text}");
+        }
+    }
+
+    #[test]
+    fn an_admin_port_that_opens_without_the_switch_is_a_warning() {
+        let warnings = |lines: &str| {
+            let text = format!("dataDir=/data\nclientPort=2181\n{lines}");
+            let notices = fixtures::config(1, &text, "").unwrap().notices;
+            let warnings = notices.into_iter().filter(|it| it.severity == crate::Severity::Warning);
+            warnings.map(|it| it.text).collect::<Vec<_>>()
+        };
+
+        for (line, cause) in [
+            ("admin.serverPort=9", "line 3: admin.serverPort opens the admin port on 0.0.0.0:9"),
+            ("admin.snapshot.enabled=false", "line 3: admin.snapshot.enabled opens the admin port"),
+            ("admin.enableServer=yes", "line 3: admin.enableServer opens the admin port"),
+        ] {
+            let [warning] = &warnings(line)[..] else { panic!("{line}: {:?}", warnings(line)) };
+            assert!(
+                warning.contains(cause) && warning.contains("admin.enableServer=true"),
+                "{warning}"
+            );
+        }
+        for lines in ["", "admin.enableServer=TRUE\nadmin.serverPort=9", "admin.enableServer=false"]
+        {
+            assert_eq!(warnings(lines), [""; 0], "{lines}");
         }
     }
 

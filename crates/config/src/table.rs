@@ -26,7 +26,8 @@ pub fn find_property(full_name: &str) -> Option<&'static Key> {
 
 fn find_where(name: &str, filter: impl Fn(&Key) -> bool) -> Option<&'static Key> {
     let exact = all().find(|key| key.name == name && filter(key));
-    exact.or_else(|| all().find(|key| key.matches_pattern(name) && filter(key)))
+    let patterns = all().filter(|key| key.matches_pattern(name) && filter(key));
+    exact.or_else(|| patterns.max_by_key(|key| key.name.len()))
 }
 
 #[cfg(test)]
@@ -45,7 +46,7 @@ mod tests {
             let text = format!("dataDir=/data\nclientPort=2181\n{lines}");
             let mut config = fixtures::config(1, &text, flags).unwrap();
             config.http.admin.iter_mut().for_each(|admin| admin.disclosed = Default::default());
-            ServerConfig { upgrade_notes: Vec::new(), ..config }
+            ServerConfig { upgrade_notes: Vec::new(), newer_defaults: Vec::new(), ..config }
         };
         for key @ Key { name, scope, support, .. } in all() {
             let base = match support {

@@ -136,6 +136,11 @@ impl Key {
         Typed { key: Key { unit, ..self }, default, min: 0, read }
     }
 
+    /// Limits a trailing `*` to the names that are read, so that any other counts as unknown.
+    pub(crate) const fn only(self, is_known: fn(&str) -> bool) -> Key {
+        Key { is_known, ..self }
+    }
+
     /// Sets the type that the value of a file-only key must have.
     pub(crate) const fn kind(self, kind: Kind) -> Key {
         if let Scope::File(_) = self.scope {

@@ -12,11 +12,15 @@ use std::io::ErrorKind;
 use std::process::ExitCode;
 
 use command::{CommandResult, outln};
-use config::{JavaComparison, JmxExporter, LimitsPlace, ServerConfig, Severity, limits_file};
+use config::{
+    JavaComparison, JmxExporter, LimitsPlace, ServerConfig, Severity, UnknownProtection,
+    limits_file,
+};
 use formats::escape::{escape_field, escape_lines};
 use server::{DoctorReport, EarlierServer, JmxRules, Origin, Progress};
 
 use self::arguments::Request;
+use self::ensemble_check::Release;
 use self::security::SecurityReport;
 use crate::serve::{configure, configure_existing};
 
@@ -64,6 +68,7 @@ fn check(request: &Request) -> CommandResult<ExitCode> {
     // The environment of a Java server may be readable only for root. For all that follows, root's
     // permissions would hide what stops the server.
     let java = java_server::print_lost_settings(&request.words, &config);
+    let java_release = java_server::find_release(&config);
     let caller = platform::host::user_id();
     crate::owner::become_owner(&config.dirs.options())?;
     if is_file
@@ -76,7 +81,7 @@ fn check(request: &Request) -> CommandResult<ExitCode> {
         return Ok(ExitCode::from(error.exit_code));
     }
 
-    check_start(request, &config, java)
+    check_start(request, &config, java, java_release)
 }
 
 /// Prints the sections that depend on the permissions of the server's user, and the verdict.
@@ -84,6 +89,7 @@ fn check_start(
     request: &Request,
     config: &ServerConfig,
     java: Option<JavaComparison>,
+    java_release: Option<Release>,
 ) -> CommandResult<ExitCode> {
     let security = SecurityReport::collect(config);
     if !security.lines.is_empty() {
@@ -115,9 +121,15 @@ fn check_start(
         report.differences.iter().for_each(|line| outln!("  ! {line}"));
     }
 
+    let has_3_10 = java_release.max(ensemble.java_release) >= Some([3, 10, 0]);
+    if (has_3_10 || request.shows_all) && !config.newer_defaults.is_empty() {
+        outln!("\ndefaults that differ from ZooKeeper 3.10 (C-234)");
+        config.newer_defaults.iter().for_each(|line| outln!("  ! {line}"));
+    }
+
     let java = java.unwrap_or_default();
-    let mut unchecked = [security.unchecked, ensemble.unchecked].concat();
-    unchecked.extend(java.gaps.iter().map(|gap| format!("settings of the Java server: {gap}")));
+    let mut unchecked =
+        [unchecked_settings(config, &java), security.unchecked, ensemble.unchecked].concat();
     java_server::check_charset(
         &request.words,
         java.charset,
@@ -140,6 +152,20 @@ fn check_start(
     let reservation = reservations.into_iter().find_map(|(applies, text)| applies.then_some(text));
     print_verdict(config, reservation, &unchecked);
     Ok(if reservation.is_some() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+/// The unknown protections of both servers, and what could not be read of the Java server.
+fn unchecked_settings(config: &ServerConfig, java: &JavaComparison) -> Vec<String> {
+    let own = &config.unknown_protections;
+    let only_of_java =
+        java.unknown_protections.iter().filter(|theirs| !own.iter().any(|it| it.key == theirs.key));
+    let describe = |setting: &UnknownProtection| setting.to_string();
+
+    let gaps = java.gaps.iter().cloned().chain(only_of_java.map(describe));
+    own.iter()
+        .map(describe)
+        .chain(gaps.map(|gap| format!("settings of the Java server: {gap}")))
+        .collect()
 }
 
 fn print_verdict(config: &ServerConfig, reservation: Option<&str>, unchecked: &[String]) {

@@ -242,7 +242,8 @@ fn admin_lines(arguments: &Arguments, id: u16) -> String {
     // With other client ports, the usual admin ports may belong to another ensemble.
     let port = if arguments.port == CLIENT_PORT { ADMIN_PORT + id - 1 } else { 0 };
     format!(
-        "admin.serverAddress=127.0.0.1\nadmin.serverPort={port}\nrookeeper.adminCheckHost=true\n"
+        "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n\
+         rookeeper.adminCheckHost=true\n"
     )
 }
 

@@ -309,14 +309,17 @@ impl Parser<'_> {
         let checks_clients = self.flag(clients, is_quorum)? && checks_servers;
 
         // Before 3.9.6, members checked no names in FIPS mode. Enforcing a mere default could cost
-        // such an ensemble its quorum (C-170).
-        let is_default = is_quorum && fips_mode && self.get(any).is_none();
+        // such an ensemble its quorum (C-170). A store for one side is newer, and often stands
+        // beside a public CA, whose certificates only their names tell apart.
+        let is_unset = |name| self.get(name).is_none();
+        let enforcing = [any, "client.keyStore.location", "server.trustStore.location"];
+        let is_default = is_quorum && fips_mode && enforcing.into_iter().all(is_unset);
         let policy = |is_on, is_default| match (is_on, is_default) {
             (false, _) => NamePolicy::Ignore,
             (true, true) => NamePolicy::Warn,
             (true, false) => NamePolicy::Enforce,
         };
-        let for_clients = policy(checks_clients, is_default && self.get(clients).is_none());
+        let for_clients = policy(checks_clients, is_default && is_unset(clients));
         Ok((policy(checks_servers, is_default), for_clients))
     }
 

@@ -435,8 +435,11 @@ fn members_use_the_stores_of_each_side_and_reload_them() {
     let mut extra = String::new();
     let keys = side_store("ssl.quorum.client.keyStore", &dialer.key_store(), &mut extra);
     let trust = side_store("ssl.quorum.server.trustStore", &private.chain, &mut extra);
+    extra += " ssl.quorum.clientHostnameVerification=false";
     let member = endpoint(Purpose::Quorum, Some(&server), &public.chain, &extra);
 
+    // C-170: beside a public CA, a warning about the name would protect nothing.
+    assert_refused(handshake(&member, &member, "other"), "not for other");
     assert_eq!(handshake(&member, &member, "localhost"), Ok(Some("CN=dialer".into())));
     assert_eq!(member.context.check_own_trust(Side::Server), Ok(()));
     assert_eq!(member.context.check_own_trust(Side::Client), Ok(()));

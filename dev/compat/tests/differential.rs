@@ -22,7 +22,15 @@ const SHRINK_BUDGET: Duration = Duration::from_secs(120);
 
 #[test]
 fn random_requests_get_identical_replies() -> Result<()> {
-    let operations = workspace::size("ROOKEEPER_OPERATIONS", 8000, COVERING_OPERATIONS)?;
+    compare_with(Release::V3_9, workspace::size("ROOKEEPER_OPERATIONS", 8000, COVERING_OPERATIONS)?)
+}
+
+#[test]
+fn the_newest_release_gives_the_same_replies() -> Result<()> {
+    compare_with(Release::V3_10, workspace::by_tier(1000, COVERING_OPERATIONS))
+}
+
+fn compare_with(reference: Release, operations: usize) -> Result<()> {
     let mut seed = workspace::seed()?;
     let mut coverage = Coverage::default();
     let started = Instant::now();
@@ -30,7 +38,7 @@ fn random_requests_get_identical_replies() -> Result<()> {
         let left = (operations - coverage.requests).min(RUN_MAX + RUN_MAX / 4);
         let variant = Profile::VARIANTS[usize::try_from(seed)? % Profile::VARIANTS.len()];
         for (profile, share) in [(Profile::EXTENDED, 74), (Profile::PLAIN, 18), (variant, 8)] {
-            coverage.add(&trial(&profile, seed, left * share / 100)?);
+            coverage.add(&trial(&Profile { reference, ..profile }, seed, left * share / 100)?);
         }
         seed = seed.wrapping_add(1);
     }
@@ -110,8 +118,9 @@ fn trial(profile: &Profile, seed: u64, requests: usize) -> Result<Coverage> {
 fn check_cross_open(pair: ServerPair, requests: usize) -> Result<()> {
     let ServerPair { mut reference, mut candidate, .. } = pair;
     let ours = candidate.kind().clone();
+    let theirs = reference.kind().clone();
     let is_ours = matches!(ours, Kind::Rookeeper(_));
-    let there = cross_open::cross_open(&mut candidate, Kind::Java(Release::V3_9))?;
+    let there = cross_open::cross_open(&mut candidate, theirs)?;
     ensure!(there.mismatches == 0 || !is_ours, "digest mismatch in Apache ZooKeeper: {there:?}");
     let back = cross_open::cross_open(&mut reference, ours)?;
     ensure!(back.mismatches == 0 || !is_ours, "digest mismatch in Rookeeper: {back:?}");

@@ -78,7 +78,7 @@ const TOPOLOGIES: &[Topology] = &[
     },
 ];
 
-const RELEASES: [Release; 7] = [
+const RELEASES: [Release; 8] = [
     Release::V3_4,
     Release::V3_4_14,
     Release::V3_5,
@@ -86,6 +86,7 @@ const RELEASES: [Release; 7] = [
     Release::V3_7,
     Release::V3_8,
     Release::V3_9,
+    Release::V3_10,
 ];
 
 /// A running mixed ensemble.
@@ -387,14 +388,12 @@ fn mixed_ensembles_stay_consistent() -> Result<()> {
         .into_iter()
         .flat_map(|release| TOPOLOGIES.iter().map(move |topology| (release, topology)))
         .collect();
-    let first = workspace::seed()?;
+    let first = workspace::seed()? % all.len() as u64;
     let chosen = if is_whole { all.len() as u64 } else { workspace::by_tier(1, all.len() as u64) };
     let mut columns = Vec::new();
     let mut failures = Failures::default();
     for number in 0..chosen {
-        // A stride of 6 changes both the release and the topology.
-        let topology = (first.wrapping_add(number * 6)) % all.len() as u64;
-        let (release, topology) = all[usize::try_from(topology)?];
+        let (release, topology) = all[usize::try_from((first + number) % all.len() as u64)?];
         let what = format!("ZooKeeper {}: {}", release.line(), topology.what);
         let Some(took_ms) = failures.run(&what, || run_scenarios(release, topology)) else {
             continue;
@@ -404,7 +403,7 @@ fn mixed_ensembles_stay_consistent() -> Result<()> {
     }
     failures.finish()?;
     if is_whole {
-        columns.sort_by_key(|(release, topology, _)| (release.line(), topology.what));
+        columns.sort_by_key(|(release, topology, _)| (*release, topology.what));
         fs::write(workspace::root().join(DOCUMENT), document(&columns)?)?;
     }
     Ok(())
@@ -566,7 +565,7 @@ fn tls_peer_is_reported() -> Result<()> {
 fn document(columns: &[(Release, &Topology, Vec<u128>)]) -> Result<String> {
     let mut text = String::from(
         "# Compatibility matrix\n\n\
-         Rookeeper passes these scenarios in mixed ensembles with Apache ZooKeeper 3.4 to 3.9:\n\
+         Rookeeper passes these scenarios in mixed ensembles with Apache ZooKeeper 3.4 to 3.10:\n\
          all trees are equal, and no server reports a digest mismatch. Each cell is the duration\n\
          of a scenario in milliseconds, including its restarts. To regenerate this page, run\n\
          `ROOKEEPER_MATRIX=all cargo test -p compat --test matrix`.\n",

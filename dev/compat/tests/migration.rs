@@ -35,6 +35,11 @@ fn rolling_migration_and_rollback() -> Result<()> {
 }
 
 #[test]
+fn rolling_migration_and_rollback_from_the_newest_release() -> Result<()> {
+    replace_all(Release::V3_10, &[Kind::under_test(), Kind::Java(Release::V3_10)])
+}
+
+#[test]
 fn rolling_migration_and_rollback_from_older_releases() -> Result<()> {
     let count = workspace::size("ROOKEEPER_RELEASES", 1, OLDER.len())?;
     let round_trip = |line| replace_all(line, &[Kind::under_test(), Kind::Java(line)]);

@@ -198,7 +198,12 @@ ssl.trustStore.location={dir}/client-ca.pem
 sslQuorum=true
 ssl.quorum.keyStore.location={store}
 ssl.quorum.trustStore.location={dir}/ca.pem
-{name_check}\n"
+{name_check}\
+# The stores for one side, as in ZooKeeper 3.10, win over those above. To keep a server
+# certificate from another CA, keep your own lines for the four stores above, and add:
+#ssl.server.trustStore.location={dir}/client-ca.pem
+#ssl.quorum.client.keyStore.location={store}
+#ssl.quorum.server.trustStore.location={dir}/ca.pem\n\n"
     )
 }
 
@@ -215,7 +220,8 @@ or with these Java client properties:
   zookeeper.client.secure=true
   zookeeper.clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty
   zookeeper.ssl.keyStore.location={}
-  zookeeper.ssl.trustStore.location={}/ca.pem",
+  zookeeper.ssl.trustStore.location={}/ca.pem
+Beside a server's own ssl.keyStore, name the key store in zookeeper.ssl.client.keyStore.location.",
         property(store),
         property(dir)
     );

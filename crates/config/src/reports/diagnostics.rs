@@ -7,6 +7,7 @@ use formats::number::{is_boolean, is_true};
 use crate::jvm::system::is_jvm_property;
 use crate::settings::{BYTE_ORDER_MARK, Settings};
 use crate::table::{self, Key, Scope, Support};
+use crate::topics::tls;
 use crate::{Notice, Origin};
 
 const ENSEMBLE: &str = "it applies only to ensemble members";
@@ -137,10 +138,10 @@ fn misspelled_server_id(key: &str) -> Option<u64> {
 }
 
 /// Returns a known key that differs from `key` only in case or by one edit.
-fn suggest_key(key: &str) -> Option<&'static str> {
+fn suggest_key(key: &str) -> Option<String> {
     let keys =
         table::all().filter(|known| known.scope != Scope::Define && !known.name.ends_with('*'));
-    keys.map(|known| known.name).find(|name| {
+    keys.map(|known| known.name.to_owned()).chain(tls::known_keys()).find(|name| {
         name.eq_ignore_ascii_case(key) || (key.len() > 3 && strsim::levenshtein(name, key) == 1)
     })
 }
@@ -184,6 +185,13 @@ mod tests {
                 "zoo.cfg, line 3: some.thing is not a known key; it is ignored",
                 "zoo.cfg, line 1: tickTme is not a known key; did you mean tickTime?",
                 "zoo.cfg, line 2: ticktime is not a known key; did you mean tickTime?",
+            ],
+        );
+        check(
+            "ssl.server.truststore.location=/t",
+            &[],
+            &[
+                "zoo.cfg, line 1: ssl.server.truststore.location is not a known key; did you mean ssl.server.trustStore.location?",
             ],
         );
         check(

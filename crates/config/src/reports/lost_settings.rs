@@ -9,6 +9,7 @@ use crate::jvm::command_line::{CommandLine, JvmSources};
 use crate::jvm::options::read_options_file;
 use crate::jvm::system::{JvmArg, parse_jvm_arg};
 use crate::reports::disclosed::disclose;
+use crate::reports::unknown_protections::{UnknownProtection, unknown_protections};
 use crate::settings::{Setting, Settings};
 use crate::table::{self, Key, Scope, Support};
 use crate::topics::tls::{FIPS_MODE, SSL_QUORUM};
@@ -52,6 +53,8 @@ pub struct JavaComparison {
     pub lost: Vec<LostSetting>,
     /// The reasons why that list may be incomplete.
     pub gaps: Vec<String>,
+    /// The keys of the Java server that are unknown, and look like a protection.
+    pub unknown_protections: Vec<UnknownProtection>,
     /// The default charset of the JVM.
     pub charset: Option<Charset>,
 }
@@ -92,7 +95,7 @@ impl JavaComparison {
 
         let charset =
             Charset::of_flags(&line).or_else(|| Some(Charset::of_process(java, &environment)));
-        Ok(Self { lost, gaps, charset })
+        Ok(Self { lost, gaps, unknown_protections: unknown_protections(&theirs), charset })
     }
 }
 

@@ -3,5 +3,7 @@
 pub mod diagnostics;
 pub mod disclosed;
 pub mod lost_settings;
+pub mod newer_defaults;
 pub mod pitfalls;
+pub mod unknown_protections;
 pub mod upgrade;

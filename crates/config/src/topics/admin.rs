@@ -7,9 +7,11 @@ use super::prelude::*;
 use crate::{Disclosed, Listen};
 
 topic! { "Admin server";
-    /// Run the [admin server](admin-server.md).
+    /// Run the [admin server](admin-server.md). `false`, `no`, `off` and `0` close it. If it opens
+    /// without `true`, the server warns.
     ENABLE: Raw = property("admin.enableServer")
-        .raw("boolean", "true if another admin key is set, or there is no file");
+        .raw("boolean", "true if another admin key is set, or there is no file")
+        .changed(describe_closing_value).after(Release::V0_3_0);
     /// Address to bind.
     ADDRESS: Text = property("admin.serverAddress").text("host", "0.0.0.0")
         .default_text("`{}`; 127.0.0.1 without a file");
@@ -81,11 +83,46 @@ pub(crate) fn is_on(settings: &Settings) -> bool {
         let mut names = settings.properties().iter().map(|(name, _)| name);
         return settings.path().is_none() || names.any(|it| it.starts_with(PREFIX));
     };
-    if !is_boolean(&switch.value) {
-        settings.add_notice(switch.warning("read as true, as ZooKeeper does; write true or false"));
-        return true;
+    let is_off = means_off(&switch.value);
+    if is_off && !is_boolean(&switch.value) {
+        let text = "the admin port stays closed, but ZooKeeper 3.9 opens it; write false";
+        settings.add_notice(switch.warning(text));
     }
-    is_true(&switch.value)
+    !is_off
+}
+
+/// Quotes or a comment after the word do not hide what its author meant.
+fn means_off(value: &str) -> bool {
+    let word = value.split(|it: char| !it.is_ascii_alphanumeric()).find(|it| !it.is_empty());
+    word.is_some_and(|word| {
+        ["false", "no", "off", "0"].iter().any(|it| word.eq_ignore_ascii_case(it))
+    })
+}
+
+/// Up to 0.3.0, only `false` closed the port.
+fn describe_closing_value(switch: &Setting, _: &ServerConfig) -> Option<String> {
+    (means_off(&switch.value) && !is_boolean(&switch.value))
+        .then(|| "now closes the admin port, which it left open".into())
+}
+
+/// Warns of an admin port that ZooKeeper 3.10 would keep closed, and names the key that opens it.
+pub(crate) fn warn_if_implicit(settings: &Settings, config: &ServerConfig) {
+    let Some(Admin { host, port, .. }) = &config.http.admin else { return };
+    let switch = settings.get(&ENABLE);
+    if switch.as_ref().is_some_and(|it| is_true(&it.value)) {
+        return;
+    }
+
+    let mut keys = settings.properties().iter().filter(|(name, _)| name.starts_with(PREFIX));
+    let cause = match switch.as_ref().or_else(|| keys.next().map(|(_, setting)| setting)) {
+        Some(Setting { origin, key, .. }) => format!("{origin}: {key}"),
+        None => "a start without a file".to_owned(),
+    };
+    let prefix = if settings.path().is_some() { "" } else { "-Dzookeeper." };
+    settings.add_notice(Notice::warning(format!(
+        "{cause} opens the admin port on {host}:{port}, which ZooKeeper 3.10 keeps closed; set \
+         {prefix}admin.enableServer=true to keep it, or false to close it"
+    )));
 }
 
 pub(crate) fn read(settings: &Settings, listen: &Listen) -> Result<Admin, ConfigError> {

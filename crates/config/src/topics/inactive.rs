@@ -14,6 +14,7 @@ const fn always_on(key: Key) -> Key {
 }
 
 pub const CANONICALIZE_HOSTS: Key = property("kerberos.canonicalizeHostNames");
+pub const OTHER_METRICS_KEYS: Key = file("metricsProvider.*");
 const TCP_KEEP_ALIVE: Flag = property("tcpKeepAlive")
     .flag(true)
     .new_effect("links between members use keepalive, whatever the value")
@@ -52,8 +53,7 @@ pub const INACTIVE: &[Key] = by_reason! {
         file("jvm.pause.monitor").kind(Bool), file("jvm.pause.sleep.time.ms").kind(Long),
         file("jvm.pause.info-threshold.ms").kind(Long),
         file("jvm.pause.warn-threshold.ms").kind(Long);
-    Unsupported("the Prometheus endpoint has no such key") =>
-        file("metricsProvider.*");
+    Unsupported("the Prometheus endpoint has no such key") => OTHER_METRICS_KEYS;
     Ignored("throttled requests resume as soon as others complete") =>
         property("request_throttle_stall_time");
     Ignored("at shutdown the server answers requests in flight and drops queued ones") =>
@@ -79,7 +79,8 @@ pub const INACTIVE: &[Key] = by_reason! {
     Unsupported("the admin server trusts only the address of the socket") =>
         property("IPAuthenticationProvider.usexforwardedfor");
     Ignored("tickets are requested from the keytab when they are needed") =>
-        property("kerberos.minReLoginTimeMs"), property("kinit");
+        property("kerberos.minReLoginTimeMs"), property("kerberos.shutdownTimeoutMs"),
+        property("kinit");
     Ignored("Kerberos is built in, so no system library is loaded") =>
         define("sun.security.jgss.native");
     Ignored("the admin server speaks HTTP/1.0 and HTTP/1.1") => property("admin.httpVersion");
@@ -93,5 +94,6 @@ pub const INACTIVE: &[Key] = by_reason! {
         property("server.realm"), property("clientCnxnSocket"), property("client.secure"),
         property("disableAutoWatchReset"), property("request.timeout"),
         property("sasl.client.allowReverseDnsLookup"), property("shuffleDnsResponse"),
-        property("hostProvider.dnsSrvRefreshIntervalSeconds");
+        property("hostProvider.dnsSrvRefreshIntervalSeconds"),
+        property("ssl.client.keyStore.*").only(super::tls::is_known);
 };

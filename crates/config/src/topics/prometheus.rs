@@ -28,7 +28,7 @@ topic! { "Prometheus endpoint";
     WANT_AUTH: Strict = file("metricsProvider.ssl.want.client.auth").strict().default_text("true");
     /// For HTTPS: `keyStore.*`, `trustStore.*`, `enabledProtocols` and `ciphersuites`, as for
     /// [client ports](../operations/tls.md#settings).
-    SSL: Raw = file("metricsProvider.ssl.*").raw("various", "none");
+    SSL: Raw = file("metricsProvider.ssl.*").only(is_tls_key).raw("various", "none");
     /// Export the `process_*` metrics. There are no `jvm_*` metrics.
     EXPORT_JVM_INFO: Text = file("metricsProvider.exportJvmInfo").text("boolean", "true");
 }
@@ -97,6 +97,14 @@ pub(crate) fn read(settings: &Settings) -> Result<Option<Prometheus>, ConfigErro
     Ok(None)
 }
 
+/// The keys are those of a client port, but Java has no store for one side here.
+fn is_tls_key(key: &str) -> bool {
+    key.strip_prefix("metricsProvider.ssl.").is_some_and(|name| {
+        let is_for_one_side = name.starts_with("client.") || name.starts_with("server.");
+        !is_for_one_side && tls::property_names().any(|known| known == name)
+    })
+}
+
 /// Port -1 means not set, as in ZooKeeper.
 fn read_port(settings: &Settings, key: &Port) -> Result<Option<u16>, ConfigError> {
     settings.value(key).filter(|value| value != "-1").map(|_| settings.get(key)).transpose()
@@ -118,7 +126,8 @@ pub(crate) fn read_tls(
 
     let unused = unused.into_inner().join(", ");
     if !unused.is_empty() {
-        let remedy = if is_on { "check the spelling" } else { "set metricsProvider.httpsPort" };
+        let remedy =
+            if is_on { "check the store's location" } else { "set metricsProvider.httpsPort" };
         settings.add_notice(Notice::warning(format!("no effect: {unused}; {remedy}")));
     }
     Ok(parsed)
@@ -136,11 +145,12 @@ fn parse_tls(
         (false, false) => "none",
     };
 
-    // The other keys are those of a client port, with a prefix. Java has no store per side here.
+    // The other keys are those of a client port, with a prefix.
     let property = |key: &str| match key {
         "ssl.clientAuth" => Some(client_auth.to_owned()),
-        _ if key.starts_with("ssl.server.") => None,
-        _ => get(&format!("metricsProvider.{key}")),
+        _ => Some(format!("metricsProvider.{key}"))
+            .filter(|it| is_tls_key(it))
+            .and_then(|it| get(&it)),
     };
     let parsed = tls::Settings::parse(tls::Purpose::ClientPort, &property).map_err(|error| {
         let (tls::Error::Setting { key, problem } | tls::Error::File { key, problem, .. }) = error;

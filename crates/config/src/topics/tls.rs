@@ -27,7 +27,17 @@ topic! { "TLS";
     QUORUM_RELOAD: Flag = file("sslQuorumReloadCertFiles").flag(true).members();
     /// Stores, protocols and checks: `ssl.NAME` for clients, `ssl.quorum.NAME` between servers.
     /// [TLS](../operations/tls.md#settings) lists the names.
-    SSL: Raw = property("ssl.*").raw("various", "none").changed(describe_key_store);
+    SSL: Raw = property("ssl.*").only(is_known).raw("various", "none").changed(describe_key_store);
+    /// The [trusted issuers](../operations/tls.md#a-store-for-each-side) of clients, in place of
+    /// `ssl.trustStore.*`.
+    SERVER_TRUST: Raw = property("ssl.server.trustStore.*").only(is_known).raw("various", "none")
+        .changed(describe_store_of_side).after(Release::V0_3_0);
+    /// The trusted issuers of members that connect, in place of `ssl.quorum.trustStore.*`.
+    QUORUM_SERVER_TRUST: Raw = property("ssl.quorum.server.trustStore.*").only(is_known)
+        .raw("various", "none").changed(describe_store_of_side).after(Release::V0_3_0);
+    /// The certificate for connecting to other members, in place of `ssl.quorum.keyStore.*`.
+    QUORUM_CLIENT_KEYS: Raw = property("ssl.quorum.client.keyStore.*").only(is_known)
+        .raw("various", "none").changed(describe_store_of_side).after(Release::V0_3_0);
     /// Selects the [rule for names](../operations/tls.md#names) in certificates, as in Java. It
     /// does not select FIPS cryptography.
     FIPS_MODE: Flag = property("fips-mode").flag(true);
@@ -150,6 +160,36 @@ pub(super) fn check_jvm_restrictions(
     Ok(())
 }
 
+/// The `ssl.*` keys that Java has.
+pub(crate) fn known_keys() -> impl Iterator<Item = String> {
+    let of_purpose = |purpose: Purpose| {
+        tls::property_names().map(move |name| format!("{}{name}", purpose.prefix()))
+    };
+    let of_both = [Purpose::ClientPort, Purpose::Quorum].into_iter().flat_map(of_purpose);
+    of_both.chain(["ssl.authProvider", "ssl.sslProvider"].map(str::to_owned))
+}
+
+pub(super) fn is_known(key: &str) -> bool {
+    known_keys().any(|known| known == key)
+}
+
+fn describe_store_of_side(setting: &Setting, config: &ServerConfig) -> Option<String> {
+    let has_quorum_tls = config.tls.quorum.is_some();
+    let effect = match setting.key.trim_start_matches("-Dzookeeper.") {
+        "ssl.server.trustStore.location" if config.tls.client.is_some() => {
+            "only this store decides which clients get in"
+        }
+        "ssl.quorum.server.trustStore.location" if has_quorum_tls => {
+            "only this store decides which members may connect"
+        }
+        "ssl.quorum.client.keyStore.location" if has_quorum_tls => {
+            "this member connects to the others with this certificate"
+        }
+        _ => return None,
+    };
+    Some(takes_effect(effect))
+}
+
 fn describe_key_store(setting: &Setting, config: &ServerConfig) -> Option<String> {
     let who = match setting.key.trim_start_matches("-Dzookeeper.") {
         "ssl.keyStore.location" if config.tls.client.is_some() => "clients",
@@ -251,25 +291,26 @@ impl Reader<'_> {
         Ok(parsed)
     }
 
-    /// Names the `ssl.*` keys without an effect. Where TLS is on, one of them is likely a typo.
+    /// Names the `ssl.*` keys without an effect. Unknown ones have a warning of their own.
     fn report_unused(self, tls: &Tls) {
         let mut used = self.used.into_inner();
         used.insert("ssl.sslProvider".to_owned());
         let keys = self.settings.properties().iter().map(|(name, _)| name);
         let keys = keys.filter_map(|name| name.strip_prefix("zookeeper."));
-        let unused = keys.filter(|key| key.starts_with("ssl.") && !used.contains(*key));
+        let of_servers = keys.filter(|key| is_known(key) && !key.starts_with("ssl.client."));
+        let unused = of_servers.filter(|key| !used.contains(*key));
 
         let is_on = |key: &&str| match key.starts_with("ssl.quorum.") {
             true => tls.quorum.is_some() || tls.admin.is_some(),
             false => tls.client.is_some() || matches!(tls.standby, Some(Ok(_))),
         };
-        let (unknown, off): (Vec<_>, Vec<_>) = unused.partition(is_on);
+        let (incomplete, off): (Vec<_>, Vec<_>) = unused.partition(is_on);
         let list = |keys: Vec<&str>| (!keys.is_empty()).then(|| keys.join(", "));
-        let unknown = list(unknown);
+        let incomplete = list(incomplete);
         let off = list(off);
 
-        if let Some(keys) = unknown {
-            let text = format!("no effect: {keys}; check the spelling, and the store's location");
+        if let Some(keys) = incomplete {
+            let text = format!("no effect: {keys}; the store's location is not set");
             self.settings.add_notice(Notice::warning(text));
         }
         if let Some(keys) = off {

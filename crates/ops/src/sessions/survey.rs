@@ -8,8 +8,8 @@ use std::rc::Rc;
 use std::time::{Duration, Instant, SystemTime};
 
 use futures_util::future::join_all;
-use rookeeper_client::admin::{AdminRequest, PathRate, SessionPage};
 use rookeeper_client::SessionId;
+use rookeeper_client::admin::{AdminRequest, PathRate, SessionPage};
 use serde::Serialize;
 
 use super::cons;

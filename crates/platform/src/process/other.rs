@@ -103,11 +103,11 @@ impl Process {
         })
     }
 
-    /// The TCP ports on which the process listens.
+    /// What the descriptors of the process refer to: paths as it sees them, and sockets.
     ///
     /// # Errors
     /// Returns an error if the process is another user's.
-    pub fn listening_ports(self) -> io::Result<BTreeSet<u16>> {
+    pub fn open_files(self) -> io::Result<BTreeSet<PathBuf>> {
         let mut files = BTreeSet::new();
         for entry in fs::read_dir(self.path("fd")?)? {
             match fs::read_link(entry?.path()) {
@@ -117,6 +117,15 @@ impl Process {
                 Err(error) => return Err(error),
             }
         }
+        Ok(files)
+    }
+
+    /// The TCP ports on which the process listens.
+    ///
+    /// # Errors
+    /// Returns an error if the process is another user's.
+    pub fn listening_ports(self) -> io::Result<BTreeSet<u16>> {
+        let files = self.open_files()?;
 
         // The tables have the sockets of the whole network namespace. A kernel may lack IPv6.
         let tables = self.read("net/tcp")? + &self.read("net/tcp6").unwrap_or_default();

@@ -18,6 +18,14 @@ const MAY_BE_TOO_OLD: &str = "whether Rookeeper could join: a member runs ZooKee
 const ASK: &str = "run `rookeeper doctor` there, or `rookeeper status` with all members in \
     --server, and for TLS with --trust-store and --key-store";
 
+/// The major, minor and patch version.
+pub(super) type Release = [u32; 3];
+
+/// The release of a server, if it is Apache ZooKeeper and has answered.
+pub(super) fn java_release(row: &Row) -> Option<Release> {
+    parse_release(row.srvr.version.as_deref().filter(|_| !row.srvr.is_rookeeper())?)
+}
+
 /// True for a release that takes the protocol version in an election greeting for a server id.
 fn is_before_3_4_6(version: &str) -> bool {
     parse_release(version).is_some_and(|release| release < [3, 4, 6])
@@ -33,6 +41,8 @@ pub(super) struct EnsembleCheck {
     pub(super) has_errors: bool,
     /// True if a member runs Apache ZooKeeper.
     pub(super) has_java: bool,
+    /// The newest release that a Java member runs.
+    pub(super) java_release: Option<Release>,
     /// What could not be checked, each with the reason and a way to check it.
     pub(super) unchecked: Vec<String>,
 }
@@ -42,6 +52,7 @@ impl EnsembleCheck {
     pub(super) fn new(rows: &[Row], found: &Divergences, id: i64, has_digests: bool) -> Self {
         let mut check = EnsembleCheck {
             has_java: rows.iter().any(|row| row.srvr.version.is_some() && !row.srvr.is_rookeeper()),
+            java_release: rows.iter().filter_map(java_release).max(),
             ..EnsembleCheck::default()
         };
         rows.iter().for_each(|row| check.add_member(row, row.id == Some(id)));

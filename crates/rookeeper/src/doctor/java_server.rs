@@ -1,13 +1,17 @@
 //! The section of `doctor` that compares the settings with those of a running Java server.
 
 use std::io;
+use std::path::PathBuf;
 
 use cli::common::server_config::read_command_line;
 use command::outln;
 use config::{Charset, CommandLine, JavaComparison, JavaProcess, LogFormat, ServerConfig};
 use formats::escape::escape_field;
+use ops::members::parse_release;
 use platform::process::Process;
 use server::{DoctorReport, JmxRules};
+
+use super::ensemble_check::Release;
 
 /// Prints the section if a Java server uses the data.
 pub(super) fn print_lost_settings(
@@ -20,13 +24,15 @@ pub(super) fn print_lost_settings(
     let unknown = |gap| JavaComparison { gaps: vec![gap], ..JavaComparison::default() };
     let mut compared = compared.unwrap_or_else(|error| unknown(error.to_string()));
 
-    let closing = find_closing_ports(java, config).unwrap_or_else(|error| {
+    let ports = PortChanges::find(java, config).unwrap_or_else(|error| {
         compared.gaps.push(format!("cannot list its ports ({error}); run doctor as its user"));
-        Vec::new()
+        PortChanges::default()
     });
 
-    let JavaComparison { lost, gaps, .. } = &compared;
-    if !gaps.is_empty() {
+    let JavaComparison { lost, gaps, unknown_protections, .. } = &compared;
+    let is_complete =
+        gaps.is_empty() && unknown_protections.is_empty() && config.unknown_protections.is_empty();
+    if !is_complete {
         outln!("  ! not fully compared; see the end of this report");
     }
     for setting in lost {
@@ -36,18 +42,12 @@ pub(super) fn print_lost_settings(
 
     if !lost.is_empty() {
         outln!("  Put the flags that you need into SERVER_JVMFLAGS, and the keys into zoo.cfg.");
-    } else if gaps.is_empty() && closing.is_empty() {
+    } else if is_complete && ports.closing.is_empty() && ports.opening.is_empty() {
         outln!("  all carry over");
-    } else if gaps.is_empty() {
+    } else if is_complete {
         outln!("  the properties and keys carry over, but not these ports");
     }
-
-    for port in &closing {
-        outln!("  ! port {port} will close: Java listens on it, and Rookeeper would not");
-    }
-    if !closing.is_empty() {
-        outln!("  Check what uses these ports. With JMX on, a JVM also listens on random ones.");
-    }
+    ports.print();
 
     let is_advised = config.notices.iter().any(|notice| notice.text.ends_with(LogFormat::ADVICE));
     if config.log_format == LogFormat::Text && !is_advised {
@@ -56,15 +56,61 @@ pub(super) fn print_lost_settings(
     Some(compared)
 }
 
-/// Asks the system, because agents and the JVM itself open ports that no setting names.
-fn find_closing_ports(java: JavaProcess, config: &ServerConfig) -> io::Result<Vec<u16>> {
-    let mut own = config.ports();
-    if let Some(exporter) = &config.http.jmx_exporter
-        && JmxRules::load(&exporter.rules).is_err()
-    {
-        own.remove(&exporter.port);
+/// The ports on which only one of the two servers listens.
+#[derive(Default)]
+struct PortChanges {
+    closing: Vec<u16>,
+    opening: Vec<u16>,
+}
+
+impl PortChanges {
+    /// Asks the system, because agents and the JVM itself open ports that no setting names.
+    fn find(java: JavaProcess, config: &ServerConfig) -> io::Result<Self> {
+        let theirs = Process(java.pid).listening_ports()?;
+        let mut own = config.ports();
+        if let Some(exporter) = &config.http.jmx_exporter
+            && JmxRules::load(&exporter.rules).is_err()
+        {
+            own.remove(&exporter.port);
+        }
+
+        // Java opens these ports only while it has a certain role.
+        let is_for_role = |port: &u16| {
+            config.ensemble.as_ref().is_some_and(|ensemble| {
+                ensemble.observer_master_port == Some(*port)
+                    || ensemble.address.peers.iter().any(|peer| peer.quorum_port == *port)
+            })
+        };
+        Ok(Self {
+            closing: theirs.difference(&own).copied().collect(),
+            opening: own.difference(&theirs).copied().filter(|it| !is_for_role(it)).collect(),
+        })
     }
-    Ok(Process(java.pid).listening_ports()?.difference(&own).copied().collect())
+
+    fn print(&self) {
+        for port in &self.opening {
+            outln!("  ! port {port} will open: Rookeeper would listen on it, and Java does not");
+        }
+        for port in &self.closing {
+            outln!("  ! port {port} will close: Java listens on it, and Rookeeper would not");
+        }
+        if !self.closing.is_empty() {
+            outln!(
+                "  Check what uses these ports. With JMX on, a JVM also listens on random ones."
+            );
+        }
+    }
+}
+
+/// The release in the name of the jar that the Java server has open. A server that serves only TLS
+/// would not tell `doctor` its version.
+pub(super) fn find_release(config: &ServerConfig) -> Option<Release> {
+    let java = JavaProcess::find(&config.dirs.options())?;
+    let release = |file: &PathBuf| {
+        let name = file.file_name()?.to_str()?;
+        parse_release(name.strip_prefix("zookeeper-")?.strip_suffix(".jar")?)
+    };
+    Process(java.pid).open_files().ok()?.iter().find_map(release)
 }
 
 /// Reports digest logins that Java has read in another charset. No hash shows whether its password

@@ -12,7 +12,7 @@ use ops::members::{Inspector, Members, Probe, Row};
 use rookeeper_client::Server;
 use server::{DataDirectory, DoctorReport};
 
-use super::ensemble_check::EnsembleCheck;
+use super::ensemble_check::{EnsembleCheck, java_release};
 
 /// How long one server may take for one request.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -48,14 +48,16 @@ fn check_standalone(
         return Ok(EnsembleCheck::default());
     }
 
-    let Row { report, failure, unchecked, .. } = ask_own_server(config)?;
+    let row = ask_own_server(config)?;
+    let java_release = java_release(&row);
+    let Row { report, failure, unchecked, .. } = row;
     data.problems
         .extend(report.low_memory.map(|it| format!("the server runs, and {}", escape_field(&it))));
 
     let points =
         failure.map(|it| format!("{it}; see `rookeeper status`")).into_iter().chain(unchecked);
     let unchecked = points.map(|point| format!("the running server: {point}")).collect();
-    Ok(EnsembleCheck { unchecked, ..EnsembleCheck::default() })
+    Ok(EnsembleCheck { unchecked, java_release, ..EnsembleCheck::default() })
 }
 
 /// True if this very build is known to serve the data, so that no upgrade lies ahead.

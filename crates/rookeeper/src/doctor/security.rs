@@ -67,7 +67,11 @@ impl SecurityReport {
         if settings.client_key_store.is_some() {
             self.check_keys(&context.key_chains(Side::Client), "for dialing: ", now);
         }
-        for certificate in &trusted {
+
+        // The checks of the key stores have covered the certificates of their chains.
+        let in_chains =
+            [Side::Server, Side::Client].map(|side| context.key_chains(side)).concat().concat();
+        for certificate in trusted.iter().filter(|it| !in_chains.contains(it)) {
             self.check_dates(certificate, now, false);
         }
 

@@ -35,7 +35,7 @@ fn no_variables(engine: &Engine, user: Option<(u32, u32)>) -> Result<()> {
     expect_server(&server, user.map_or(1000, |(uid, _)| uid))?;
     ensure!(server.is_healthy()?);
     expect(&server, "! touch /conf/file", "Read-only file system")?;
-    let homes = ["3.5.5", "3.6.4", "3.7.2", "3.8.4", "3.9.4", "3.9.6"]
+    let homes = ["3.5.5", "3.6.4", "3.7.2", "3.8.4", "3.9.4", "3.9.6", "3.9.7", "3.10.0"]
         .map(|version| format!("/apache-zookeeper-{version}-bin/bin/"));
     for dir in ["", "./bin/", "/zookeeper-3.4.14/bin/"].map(String::from).iter().chain(&homes) {
         expect(&server, &format!("{dir}zkServer.sh status"), "Mode: standalone")?;

@@ -33,7 +33,7 @@ pub use step::Step;
 use anyhow::{Context as _, Result};
 use tempfile::TempDir;
 
-use crate::{Kind, Release, Server};
+use crate::{Kind, Server};
 
 /// Number of steps after which all connections are drained. Event order does not depend on this: an
 /// event is queued on every connection before the write that triggered it is answered.
@@ -63,9 +63,8 @@ impl ServerPair {
         let reference_settings =
             phase.settings(&folder.path().join("reference")).line("forceSync=no");
         let candidate_settings = phase.settings(&folder.path().join("candidate"));
-        let reference = std::thread::spawn(move || {
-            Server::start(Kind::Java(Release::V3_9), &reference_settings)
-        });
+        let kind = Kind::Java(phase.reference);
+        let reference = std::thread::spawn(move || Server::start(kind, &reference_settings));
         let candidate = Server::start(Kind::under_test(), &candidate_settings);
         let reference =
             reference.join().ok().context("starting the reference server panicked")??;

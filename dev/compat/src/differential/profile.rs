@@ -3,13 +3,15 @@
 use std::path::Path;
 
 use super::generator;
-use crate::Settings;
+use crate::{Release, Settings};
 
 /// The configuration of both servers in a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Profile {
     /// The name shown in messages.
     pub name: &'static str,
+    /// The release of Apache ZooKeeper whose replies are expected.
+    pub reference: Release,
     /// System properties.
     pub properties: &'static [&'static str],
     /// Lines of `zoo.cfg`.
@@ -32,10 +34,12 @@ impl Profile {
             NO_REAPER,
         ],
         lines: &["reconfigEnabled=true"],
+        ..Profile::PLAIN
     };
 
     /// The default configuration.
-    pub const PLAIN: Profile = Profile { name: "plain", properties: &[NO_REAPER], lines: &[] };
+    pub const PLAIN: Profile =
+        Profile { name: "plain", reference: Release::V3_9, properties: &[NO_REAPER], lines: &[] };
 
     /// Settings that change client-visible behavior. Each run uses one of them.
     pub const VARIANTS: &[Profile] = &[
@@ -47,7 +51,7 @@ impl Profile {
                 "zookeeper.extendedTypesEnabled=true",
                 "zookeeper.DigestAuthenticationProvider.enabled=false",
             ],
-            lines: &[],
+            ..Profile::PLAIN
         },
         Profile {
             name: "another digest algorithm",
@@ -56,12 +60,12 @@ impl Profile {
                 "zookeeper.DigestAuthenticationProvider.digestAlg=SHA-256",
                 "zookeeper.DigestAuthenticationProvider.superDigest=super:wjySwxg860UATFtciuZ1lpzrCHrPeov6SPu/ZD56uig=",
             ],
-            lines: &[],
+            ..Profile::PLAIN
         },
         Profile {
             name: "small frames",
             properties: &[NO_REAPER, "jute.maxbuffer=4096", "zookeeper.extendedTypesEnabled=true"],
-            lines: &[],
+            ..Profile::PLAIN
         },
         Profile {
             name: "old closeSession and TTL nodes",
@@ -71,7 +75,7 @@ impl Profile {
                 "zookeeper.extendedTypesEnabled=true",
                 "zookeeper.emulate353TTLNodes=true",
             ],
-            lines: &[],
+            ..Profile::PLAIN
         },
         Profile {
             name: "eager checks",
@@ -81,6 +85,7 @@ impl Profile {
                 "zookeeper.enforceQuota=true",
             ],
             lines: &["maxResponseCacheSize=0"],
+            ..Profile::PLAIN
         },
     ];
 

@@ -26,6 +26,7 @@ pub const PROFILE: Profile = Profile {
         "znode.container.maxNeverUsedIntervalMs=3000",
     ],
     lines: &["tickTime=200", "minSessionTimeout=400", "maxSessionTimeout=60000"],
+    ..Profile::PLAIN
 };
 
 /// Time limit for an expected deletion.

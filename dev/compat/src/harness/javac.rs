@@ -20,6 +20,7 @@ const LINTED: &[&str] = &[
     "Dubbo",
     "Limited",
     "LockHandOver",
+    "PropertyNames",
     "Refused",
     "RefusedCurator",
     "RefusedHadoop",

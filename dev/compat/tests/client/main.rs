@@ -52,6 +52,7 @@ fn client_cases_pass_on_ensembles_and_apache() -> Result<()> {
     let others = [
         (Kind::Java(Release::V3_8), false),
         (Kind::Java(Release::V3_9), false),
+        (Kind::Java(Release::V3_10), false),
         (Kind::under_test(), true),
         (Kind::Java(Release::V3_8), true),
         (Kind::Java(Release::V3_9), true),
