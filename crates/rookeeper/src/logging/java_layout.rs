@@ -1,7 +1,7 @@
 //! The layout of Apache ZooKeeper's log: `%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n`.
 //!
-//! Patterns for that log expect Java's words right after the last dash. So the field `phrase`, which
-//! has those words, begins the message.
+//! Patterns for that log expect Java's words right after the last dash. So the field `phrase`,
+//! which has those words, begins the message.
 
 use std::fmt;
 

@@ -189,7 +189,7 @@ fn every_query_returns_data_and_killing_members_fires_the_alerts() -> Result<()>
     prometheus.wait_for_alerts(&["LargeChildList", "MemberDown", "NoLeader"])
 }
 
-/// The names of a page's series in 3.10, whose provider appends `_total` to a counter that lacks it.
+/// The names of a page's series in 3.10, which appends `_total` to a counter that lacks it.
 fn names_in_3_10(page: &str) -> BTreeSet<String> {
     let lines = page.lines().filter(|line| !line.starts_with('#'));
     let names = lines.filter_map(|line| line.split(['{', ' ']).next());
