@@ -27,6 +27,8 @@ pub struct JmxExporter {
     pub port: u16,
     /// The rule file, which only the server and `doctor` read.
     pub rules: PathBuf,
+    /// True if the jar's name has a version below 1.0, which drops repeated series.
+    pub is_version_0: bool,
 }
 
 impl Agent {
@@ -40,7 +42,7 @@ impl Agent {
         let is_exporter =
             jar.contains("jmx") && (jar.contains("prometheus") || jar.contains("exporter"));
 
-        let exporter = JmxExporter::parse(options).filter(|_| is_exporter);
+        let exporter = JmxExporter::parse(options, jar.contains("-0.")).filter(|_| is_exporter);
         Some(Agent { origin: origin.clone(), name: name.to_owned(), exporter })
     }
 
@@ -66,10 +68,15 @@ impl Agent {
 }
 
 impl JmxExporter {
-    fn parse(options: &str) -> Option<JmxExporter> {
+    fn parse(options: &str, is_version_0: bool) -> Option<JmxExporter> {
         let at = |host: &str, rest: &str| {
             let (port, rules) = rest.split_once(':').filter(|(_, rules)| !rules.is_empty())?;
-            Some(JmxExporter { host: host.into(), port: port.parse().ok()?, rules: rules.into() })
+            Some(JmxExporter {
+                host: host.into(),
+                port: port.parse().ok()?,
+                rules: rules.into(),
+                is_version_0,
+            })
         };
 
         // An IPv6 address has brackets.
@@ -155,7 +162,12 @@ mod tests {
             ("[::1]:9404:C:\\a.yml", "[::1]", "C:\\a.yml"),
         ] {
             let config = read("JVMFLAGS", &format!("{FLAG}={options} {FLAG}={options}"));
-            let expected = JmxExporter { host: host.into(), port: 9404, rules: rules.into() };
+            let expected = JmxExporter {
+                host: host.into(),
+                port: 9404,
+                rules: rules.into(),
+                is_version_0: false,
+            };
             assert_eq!(config.http.jmx_exporter, Some(expected));
             assert_eq!(config.notices, []);
             assert!(config.upgrade_notes[0].contains("now opens port 9404"));

@@ -187,6 +187,23 @@ fn counters_also_have_the_names_of_version_1() -> Result<()> {
     compare("standalone", &page(Kind::rookeeper())?, &java)
 }
 
+#[test]
+fn version_1_keeps_each_of_repeated_series() -> Result<()> {
+    let leaders_page = |kind: Kind| {
+        let folder = tempdir()?;
+        let file = rules("repeated.yaml");
+        let of_member = |folder: &Path| with_agent(Settings::new(folder), "1.0.1", &file);
+        let builder = Ensemble::of(&vec![kind; 3]).folder(&folder).settings(of_member);
+        scrape(&start_with_observer(builder)?[0])
+    };
+
+    let java = leaders_page(JAVA)?;
+    let leaders = java.iter().filter(|(series, _)| series.starts_with("zk_Leader{"));
+    assert_eq!(leaders.count(), 3, "{java:#?}");
+    assert_eq!(leaders_page(Kind::rookeeper())?, java);
+    Ok(())
+}
+
 /// Writes rules that show what a pattern captures of the line of `TickTime`. The other attributes
 /// get a name with `number`, which shows that the file is in force.
 fn write_probe(file: &Path, number: u32, pattern: &str) -> Result<()> {

@@ -8,6 +8,7 @@
 
 mod beans;
 mod object_name;
+mod page;
 mod pattern;
 mod rule;
 mod rules;
@@ -19,6 +20,7 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 use self::beans::{Bean, BeanSource};
+use self::page::Repeated;
 use super::exporter::CONTENT_TYPE;
 use super::lanes::Lane;
 use super::status::StatusCollector;
@@ -38,6 +40,7 @@ const RULES_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct JmxEndpoint {
     rules: Arc<JmxRules>,
     source: Arc<BeanSource>,
+    repeated: Repeated,
 }
 
 impl JmxEndpoint {
@@ -46,7 +49,12 @@ impl JmxEndpoint {
         config: &ServerConfig,
         status: Arc<StatusCollector>,
     ) -> Self {
-        JmxEndpoint { rules: Arc::new(rules), source: Arc::new(BeanSource::new(config, status)) }
+        // A jar without a version in its name counts as a new one, so that no series is lost.
+        let is_version_0 = config.http.jmx_exporter.as_ref().is_some_and(|it| it.is_version_0);
+        let repeated = if is_version_0 { Repeated::KeepFirst } else { Repeated::KeepEach };
+
+        let source = Arc::new(BeanSource::new(config, status));
+        JmxEndpoint { rules: Arc::new(rules), source, repeated }
     }
 }
 
@@ -64,10 +72,11 @@ impl Handler for JmxEndpoint {
         let names: Vec<String> = request.query("name[]").collect();
         let rules = self.rules.clone();
         let source = self.source.clone();
+        let repeated = self.repeated;
         let page = Lane::JmxRules.run(move || {
             let process = process_families(source.started_ms.unsigned_abs());
             let deadline = Instant::now() + RULES_TIMEOUT;
-            let families = rules.apply(&source.collect(sizes), process, deadline);
+            let families = rules.apply(&source.collect(sizes), process, repeated, deadline);
             families.map(|families| render_text(&families, &names))
         });
 
@@ -86,8 +95,9 @@ pub fn fuzz_jmx_rules(bytes: &[u8]) {
     bean.add("Leader", true);
     bean.add("State", "leading");
 
+    let deadline = Instant::now() + RULES_TIMEOUT;
     if let Ok(rules) = JmxRules::parse(bytes)
-        && let Ok(families) = rules.apply(&[bean], Vec::new(), Instant::now() + RULES_TIMEOUT)
+        && let Ok(families) = rules.apply(&[bean], Vec::new(), Repeated::KeepEach, deadline)
     {
         let _page = render_text(&families, &[]);
     }

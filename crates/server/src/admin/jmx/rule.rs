@@ -35,12 +35,15 @@ impl SeriesType {
 }
 
 /// The result of a rule, before the file's options for lower case.
+#[derive(Clone)]
 pub(super) struct Series {
     pub(super) name: String,
     pub(super) help: String,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) series_type: SeriesType,
     pub(super) value: f64,
+    /// The attribute's line up to its last colon, which tells repeated series apart.
+    pub(super) origin: String,
 }
 
 /// One attribute of a bean.
@@ -137,6 +140,7 @@ impl Rule {
             labels: labels.collect(),
             series_type: self.series_type,
             value,
+            origin: groups.get(0)?.rsplit_once(':')?.0.to_owned(),
         })
     }
 

@@ -1,6 +1,6 @@
 //! The JMX exporter's rule file: which beans count, and which rule names each attribute.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -8,8 +8,9 @@ use std::time::Instant;
 
 use super::beans::{Bean, DOMAIN};
 use super::object_name::ObjectName;
+use super::page::{Page, Repeated};
 use super::pattern::TooSlow;
-use super::rule::{Attribute, Rule, Series, SeriesType, switch};
+use super::rule::{Attribute, Rule, Series, switch};
 use super::yaml::{self, Map, Node};
 use crate::metrics::Family;
 
@@ -100,6 +101,7 @@ impl JmxRules {
         &self,
         beans: &[Bean],
         mut families: Vec<Family>,
+        repeated: Repeated,
         deadline: Instant,
     ) -> Result<Vec<Family>, TooSlow> {
         let mut page = Page::default();
@@ -107,8 +109,9 @@ impl JmxRules {
             self.add_bean(bean, &mut page, deadline)?;
         }
 
-        families.iter().for_each(|family| drop(page.families.remove(family.name())));
-        families.extend(page.families.into_values().map(|(family, _)| family));
+        let mut added = page.into_families(repeated);
+        added.retain(|new| families.iter().all(|family| family.name() != new.name()));
+        families.extend(added);
         Ok(families)
     }
 
@@ -162,34 +165,6 @@ impl JmxRules {
             series.labels = labels.map(|(key, value)| (key.to_ascii_lowercase(), value)).collect();
         }
         series
-    }
-}
-
-/// The series of one scrape. The first of a name decides its type, and a repeated one is dropped.
-#[derive(Default)]
-struct Page {
-    families: BTreeMap<String, (Family, SeriesType)>,
-    seen: BTreeSet<(String, BTreeMap<String, String>)>,
-}
-
-impl Page {
-    fn add(&mut self, series: Series) {
-        // From version 1.0 on, the agent appends this suffix. Both spellings suit both versions.
-        if series.series_type == SeriesType::Counter && !series.name.ends_with("_total") {
-            self.add_as(format!("{}_total", series.name), &series);
-        }
-        self.add_as(series.name.clone(), &series);
-    }
-
-    fn add_as(&mut self, name: String, series: &Series) {
-        if !self.seen.insert((name.clone(), series.labels.clone())) {
-            return;
-        }
-
-        let new = |name: &String| (Family::new(name, &series.help), series.series_type);
-        let (family, series_type) = self.families.entry(name).or_insert_with_key(new);
-        let labels = series.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        family.insert(&labels.collect::<Vec<_>>(), series_type.sample(series.value));
     }
 }
 
@@ -254,7 +229,10 @@ mod tests {
 
         let rules = JmxRules::parse(file.as_bytes()).unwrap();
         let deadline = Instant::now() + std::time::Duration::from_secs(600);
-        let page = render_text(&rules.apply(&[bean], Vec::new(), deadline).unwrap(), &[]);
+        let page = render_text(
+            &rules.apply(&[bean], Vec::new(), Repeated::KeepFirst, deadline).unwrap(),
+            &[],
+        );
         page.lines().filter(|line| !line.starts_with('#')).map(String::from).collect()
     }
 
@@ -272,7 +250,8 @@ mod tests {
     fn rules_stop_at_their_deadline() {
         let mut bean = Bean::named(&["a"]);
         bean.add("Leader", true);
-        assert!(JmxRules::parse(b"").unwrap().apply(&[bean], Vec::new(), Instant::now()).is_err());
+        let rules = JmxRules::parse(b"").unwrap();
+        assert!(rules.apply(&[bean], Vec::new(), Repeated::KeepEach, Instant::now()).is_err());
     }
 
     #[test]
