@@ -191,9 +191,7 @@ pub fn run_campaign(name: &str) -> Result<()> {
         is_clean()?,
         "the working tree has uncommitted changes; commit them before running a campaign"
     );
-    if campaign.suite.contains(&REAL) {
-        workspace::build_release()?;
-    }
+    let binary = campaign.suite.contains(&REAL).then(workspace::use_release_build).transpose()?;
     let record = root().join(RECORD);
     fs::create_dir_all(root().join("target"))?;
     fs::File::options().create(true).append(true).open(&record)?;
@@ -213,6 +211,7 @@ pub fn run_campaign(name: &str) -> Result<()> {
             .args((!has_profile).then_some("--profile=ci"))
             .args(campaign.suite)
             .args(["--", "--nocapture"])
+            .envs(binary.iter().map(|path| (workspace::BIN, path)))
             .env(campaign.variable, slice.to_string())
             .env(crate::workspace::FULL, "1")
             .env("ROOKEEPER_SEED", seed.to_string());

@@ -59,10 +59,7 @@ fn check_semver_against(commit: &str) -> Result<()> {
 /// The old binary is built from git history, unless `old_binary` is that of the release `only`.
 /// The new one is a release build of the checkout unless `ROOKEEPER_BIN` names it.
 pub fn check_upgrade(only: Option<&str>, old_binary: Option<&Path>) -> Result<()> {
-    if std::env::var_os(workspace::BIN).is_none() {
-        workspace::build_release()?;
-    }
-    upgrade_to(&workspace::binary(), only, old_binary)
+    upgrade_to(&workspace::use_release_build()?, only, old_binary)
 }
 
 fn upgrade_to(new: &Path, only: Option<&str>, old_binary: Option<&Path>) -> Result<()> {

@@ -568,7 +568,7 @@ fn document(columns: &[(Release, &Topology, Vec<u128>)]) -> Result<String> {
          Rookeeper passes these scenarios in mixed ensembles with Apache ZooKeeper 3.4 to 3.10:\n\
          all trees are equal, and no server reports a digest mismatch. Each cell is the duration\n\
          of a scenario in milliseconds, including its restarts. To regenerate this page, run\n\
-         `ROOKEEPER_MATRIX=all cargo test -p compat --test matrix`.\n",
+         `ROOKEEPER_MATRIX=all cargo xtask ci --full --only matrix`.\n",
     );
     for Topology { what: topology, .. } in TOPOLOGIES {
         let columns = || columns.iter().filter(|(_, there, _)| there.what == *topology);

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -16,6 +17,9 @@ pub const BIN: &str = "ROOKEEPER_BIN";
 
 /// Environment variable that `cargo xtask ci --full` sets, to run the suites at a larger size.
 pub const FULL: &str = "ROOKEEPER_FULL";
+
+/// Set by [`use_release_build`].
+static RELEASE_BUILD: OnceLock<PathBuf> = OnceLock::new();
 
 /// Returns `usual`, or `full` under `cargo xtask ci --full`.
 pub fn by_tier<T>(usual: T, full: T) -> T {
@@ -66,11 +70,31 @@ pub fn files(pathspecs: &[&str]) -> Result<Vec<PathBuf>> {
     Ok(names.split('\0').map(PathBuf::from).filter(|path| root().join(path).is_file()).collect())
 }
 
-/// The binary under test: `$ROOKEEPER_BIN`, else the one that Cargo built for the running test,
-/// else the release build.
+/// The binary under test: `$ROOKEEPER_BIN`, the one that Cargo built for the running test, or the
+/// one that [`use_release_build`] built.
+///
+/// # Panics
+/// Panics if there is none. A file that merely lies in `target` may be of any commit.
+#[must_use]
 pub fn binary() -> PathBuf {
+    named_binary().unwrap_or_else(|| {
+        panic!(
+            "no binary to test: this command did not build `rookeeper`, and {BIN} is not set. \
+             Run `cargo xtask ci --only SUITE`, or `cargo build` and then this command with \
+             {BIN}={}",
+            target().join("debug/rookeeper").display()
+        )
+    })
+}
+
+/// The [`binary`] under test, if there is one. A program that starts itself again passes it on in
+/// [`BIN`].
+#[must_use]
+pub fn named_binary() -> Option<PathBuf> {
     let named = [BIN, "CARGO_BIN_EXE_rookeeper"].into_iter().find_map(std::env::var_os);
-    named.map_or_else(|| target().join("release/rookeeper"), PathBuf::from)
+    let path = named.map(PathBuf::from).or_else(|| RELEASE_BUILD.get().cloned())?;
+    // Commands run in other folders.
+    Some(std::path::absolute(&path).unwrap_or(path))
 }
 
 /// The command that builds the release binary, with the features of `cargo run --release`.
@@ -80,15 +104,20 @@ pub fn release_build() -> Command {
     cargo
 }
 
-/// Builds the release binary, so that a measurement does not use a stale one.
+/// Builds the release binary and makes it this process's [`binary`], unless another is named.
+/// Returns the binary under test.
 ///
 /// # Errors
 /// Returns an error if the build fails.
-pub fn build_release() -> Result<()> {
+pub fn use_release_build() -> Result<PathBuf> {
     const DEADLINE: Duration = Duration::from_secs(3600);
+    if let Some(binary) = named_binary() {
+        return Ok(binary);
+    }
+
     let status = run(release_build().arg("--quiet"), DEADLINE)?;
     ensure!(status.success(), "the release build failed");
-    Ok(())
+    Ok(RELEASE_BUILD.get_or_init(|| target().join("release/rookeeper")).clone())
 }
 
 /// Runs git, and returns its output without trailing whitespace.

@@ -128,7 +128,7 @@ fn run() -> Result<()> {
     }
     if arguments.clients {
         fetch()?;
-        build()?;
+        workspace::use_release_build()?;
         return clients::compare();
     }
     let mut repeat_budget =
@@ -136,7 +136,7 @@ fn run() -> Result<()> {
     if is_gray {
         let scenarios = gray::select(&arguments.rows)?;
         fetch()?;
-        build()?;
+        workspace::use_release_build()?;
         let rounds = arguments.rounds.unwrap_or(1);
         return gray::run(&scenarios, rounds, arguments.smoke, &mut repeat_budget);
     }
@@ -171,7 +171,7 @@ fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
     if subjects.contains(&&Subject::Etcd) {
         workloads::etcd::install()?;
     }
-    build()?;
+    workspace::use_release_build()?;
     if arguments.smoke {
         return plan.smoke();
     }
@@ -194,10 +194,6 @@ fn list_rows() {
     for scenario in gray::SCENARIOS {
         println!("--section gray-failures {:<20} {}", scenario.id, scenario.title);
     }
-}
-
-fn build() -> Result<()> {
-    if std::env::var_os(workspace::BIN).is_some() { Ok(()) } else { workspace::build_release() }
 }
 
 fn publish() -> Result<()> {

@@ -48,14 +48,12 @@ fn enter_namespaces() -> Result<()> {
     let has_samba = Command::new("samba-tool").arg("--version").output().is_ok();
     ensure!(has_samba, "Samba is missing; run `apt-get install {PACKAGES}`");
     xtask::fetch::run()?;
-    if env::var_os(workspace::BIN).is_none() {
-        workspace::build_release()?;
-    }
+    let binary = workspace::use_release_build()?;
 
     let mut unshare = Command::new("unshare");
     unshare.args(["--net", "--mount", "--uts", "--pid", "--mount-proc", "--kill-child"]);
     unshare.arg(env::current_exe()?).env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin");
-    Err(unshare.exec().into())
+    Err(unshare.env(workspace::BIN, binary).exec().into())
 }
 
 fn run(folder: &Path) -> Result<()> {

@@ -44,9 +44,7 @@ struct Registrations {
 fn main() -> Result<()> {
     process::end_children_on_interrupt()?;
     let class_path = broker::fetch()?;
-    if std::env::var_os(workspace::BIN).is_none() {
-        workspace::build_release()?;
-    }
+    workspace::use_release_build()?;
     let folder = tempfile::tempdir()?;
     run(&class_path, folder.path())
         .with_context(|| format!("the test failed; the logs are in {}", folder.keep().display()))

@@ -35,6 +35,7 @@ const SCENARIOS: [(&str, Scenario); 6] = [
 
 fn main() -> Result<()> {
     isolate_mounts()?;
+    workspace::use_release_build()?;
 
     let cuts = workspace::size("ROOKEEPER_KILLS", 5, 50)?;
     let seed = workspace::seed()?;

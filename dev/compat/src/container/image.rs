@@ -109,7 +109,7 @@ fn lay_out_contexts() -> Result<()> {
             let script = r#"cp "$1" target/dist/; tar -xf "$1" --strip-components=1 --wildcards '*/bin/rookeeper'"#;
             run_in(&local, script, archive.as_ref())?;
         }
-        None => pack(&local, &workspace::binary())?,
+        None => pack(&local, &workspace::use_release_build()?)?,
     }
     for (image, commit) in RELEASES {
         let script = format!(r#"git -C "$1" archive {commit} bin conf deploy | tar -x"#);

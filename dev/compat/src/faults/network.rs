@@ -13,6 +13,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::faults::quorum_proxy::Link;
 use crate::harness::server::Id;
+use crate::harness::workspace;
 
 /// Set in the process that acts as the router.
 const IS_ROUTER: &str = "ROOKEEPER_ROUTER";
@@ -206,6 +207,7 @@ fn unshare_self(options: &[&str]) -> Result<Command> {
     let mut again = Command::new("unshare");
     again.args(options).arg(env::current_exe()?);
     again.env(IS_ROUTER, "").env("PATH", env::var("PATH")? + ":/usr/sbin:/sbin");
+    again.envs(workspace::named_binary().map(|it| (workspace::BIN, it)));
     Ok(again)
 }
 
