@@ -7,6 +7,7 @@
 //! - The size of a rule file, its memory and the time of a scrape are bounded.
 
 mod beans;
+mod java_syntax;
 mod object_name;
 mod page;
 mod pattern;

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::beans::{Bean, DOMAIN, Value};
-use super::pattern::{Groups, Pattern, TooSlow};
+use super::pattern::{Groups, Pattern};
 use super::yaml::{Map, Node};
 use crate::metrics::Sample;
 
@@ -50,13 +50,13 @@ pub(super) struct Series {
 pub(super) struct Attribute<'a> {
     pub(super) bean: &'a Bean,
     /// The part of the line that names the bean.
-    pub(super) prefix: &'a str,
+    pub(super) prefix: String,
     pub(super) name: &'a str,
     pub(super) value: &'a Value,
 }
 
 pub(super) struct Rule {
-    pattern: Pattern,
+    pub(super) pattern: Pattern,
     name: Option<String>,
     help: Option<String>,
     labels: Vec<(String, String)>,
@@ -72,7 +72,7 @@ impl Rule {
     pub(super) fn parse(keys: &Map) -> Result<Rule, String> {
         // The leading part is greedy, which decides what the groups capture.
         let pattern = text(keys, "pattern")?.unwrap_or_default();
-        let pattern = Pattern::compile(&format!("^.*(?:{pattern}).*$"))?;
+        let pattern = Pattern::parse(&format!("^.*(?:{pattern}).*$"))?;
 
         let series_type = match text(keys, "type")?.map(str::to_ascii_uppercase).as_deref() {
             None | Some("UNTYPED" | "UNKNOWN") => SeriesType::Untyped,
@@ -102,11 +102,10 @@ impl Rule {
         })
     }
 
-    /// The groups of the attribute's line, if the pattern matches it.
-    pub(super) fn groups(&self, attribute: &Attribute<'_>) -> Result<Option<Groups<'_>>, TooSlow> {
+    /// The line that the pattern sees.
+    pub(super) fn line(&self, attribute: &Attribute<'_>) -> String {
         let value = if self.is_cached { "<cache>".to_owned() } else { attribute.value.to_string() };
-        let line = format!("{}{}: {value}", attribute.prefix, self.name_of(attribute));
-        self.pattern.match_whole(&line)
+        format!("{}{}: {value}", attribute.prefix, self.name_of(attribute))
     }
 
     /// The series of an attribute with these groups. Text has none, unless the rule has a value.

@@ -1,6 +1,7 @@
 //! The JMX exporter's rule file: which beans count, and which rule names each attribute.
 
-use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
@@ -104,9 +105,12 @@ impl JmxRules {
         repeated: Repeated,
         deadline: Instant,
     ) -> Result<Vec<Family>, TooSlow> {
+        let beans = beans.iter().filter(|bean| self.includes(bean));
+        let attributes = Vec::from_iter(beans.flat_map(|bean| self.attributes(bean)));
+
         let mut page = Page::default();
-        for bean in beans.iter().filter(|bean| self.includes(bean)) {
-            self.add_bean(bean, &mut page, deadline)?;
+        for series in self.series(&attributes, deadline)? {
+            page.add(self.apply_case(series));
         }
 
         let mut added = page.into_families(repeated);
@@ -120,40 +124,48 @@ impl JmxRules {
         self.included.as_ref().is_none_or(is_among) && !is_among(&self.excluded)
     }
 
-    fn add_bean(&self, bean: &Bean, page: &mut Page, deadline: Instant) -> Result<(), TooSlow> {
+    /// The attributes of a bean that are not excluded.
+    fn attributes<'a>(&self, bean: &'a Bean) -> Vec<Attribute<'a>> {
         let properties = Vec::from_iter(bean.properties().map(|(key, it)| format!("{key}={it}")));
-        let prefix = &format!("{DOMAIN}<{}><>", properties.join(", "));
+        let prefix = format!("{DOMAIN}<{}><>", properties.join(", "));
 
         let excluded = self.excluded_attributes.iter().filter(|(name, _)| name.matches(bean));
         let excluded = Vec::from_iter(excluded.map(|(_, attributes)| attributes));
 
-        for (name, value) in &bean.attributes {
-            if !excluded.iter().any(|attributes| attributes.contains(*name))
-                && let Some(series) =
-                    self.series(&Attribute { bean, prefix, name, value }, deadline)?
-            {
-                page.add(series);
-            }
-        }
-        Ok(())
+        bean.attributes
+            .iter()
+            .filter(|(name, _)| !excluded.iter().any(|attributes| attributes.contains(*name)))
+            .map(|(name, value)| Attribute { bean, prefix: prefix.clone(), name, value })
+            .collect()
     }
 
-    /// The first rule that matches decides, even if it gives no series.
+    /// The series of the attributes, in their order. The first rule that matches decides, even if
+    /// it gives no series. The rules take turns, so that only one is compiled at a time.
     fn series(
         &self,
-        attribute: &Attribute<'_>,
+        attributes: &[Attribute<'_>],
         deadline: Instant,
-    ) -> Result<Option<Series>, TooSlow> {
+    ) -> Result<Vec<Series>, TooSlow> {
+        let mut decided = BTreeMap::new();
         for rule in &self.rules {
-            if Instant::now() >= deadline {
-                return Err(TooSlow);
+            if decided.len() == attributes.len() {
+                break;
             }
 
-            if let Some(groups) = rule.groups(attribute)? {
-                return Ok(rule.series(attribute, &groups).map(|series| self.apply_case(series)));
+            let matcher = rule.pattern.compile()?;
+            for (index, attribute) in attributes.iter().enumerate() {
+                if Instant::now() >= deadline {
+                    return Err(TooSlow);
+                }
+
+                if let Entry::Vacant(entry) = decided.entry(index)
+                    && let Some(groups) = matcher.match_whole(&rule.line(attribute))?
+                {
+                    entry.insert(rule.series(attribute, &groups));
+                }
             }
         }
-        Ok(None)
+        Ok(decided.into_values().flatten().collect())
     }
 
     fn apply_case(&self, mut series: Series) -> Series {
