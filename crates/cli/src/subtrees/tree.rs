@@ -28,9 +28,7 @@ impl SubtreeCommand for Tree {
         let root = check_path(&self.path)?;
         let subtree = Subtree::load_to_depth(context.client, root, depth).await?;
 
-        let mut drawn = vec![(root.to_owned(), json!(root))];
-        draw(&subtree, root, "", depth, &mut drawn)?;
-
+        let drawn = draw(&subtree, root, depth)?;
         let count = drawn.len() - 1;
         let mut output = CommandOutput::rows(drawn);
         output.lines.push(format!("\n{count} znodes"));
@@ -39,22 +37,33 @@ impl SubtreeCommand for Tree {
     }
 }
 
-fn draw(
-    subtree: &Subtree,
-    path: &str,
-    margin: &str,
-    depth: usize,
-    drawn: &mut Vec<(String, Value)>,
-) -> CommandResult {
-    let children = if depth == 0 { &[] } else { subtree.children(path)? };
-    for (index, child) in children.iter().enumerate() {
-        let is_last = index + 1 == children.len();
+/// Returns a row for each znode. It does not recurse, because a tree can be very deep.
+fn draw(subtree: &Subtree, root: &str, depth: usize) -> CommandResult<Vec<(String, Value)>> {
+    let mut drawn = vec![(root.to_owned(), json!(root))];
+
+    // For each level above the next row: its margin, and the children that are still to come.
+    let mut levels = Vec::new();
+    if depth > 0 {
+        levels.push((String::new(), subtree.children(root)?.iter()));
+    }
+
+    while let Some((margin, children)) = levels.last_mut() {
+        let Some(child) = children.next() else {
+            levels.pop();
+            continue;
+        };
+
+        let is_last = children.len() == 0;
         let (branch, line) =
             if is_last { ("└── ", "    ") } else { ("├── ", "│   ") };
         drawn.push((format!("{margin}{branch}{}", name(child)), json!(child)));
-        draw(subtree, child, &format!("{margin}{line}"), depth - 1, drawn)?;
+
+        let margin = format!("{margin}{line}");
+        if levels.len() < depth {
+            levels.push((margin, subtree.children(child)?.iter()));
+        }
     }
-    Ok(())
+    Ok(drawn)
 }
 
 /// The last name of a path.

@@ -5,6 +5,8 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
+use formats::connect_string::{SRV_PREFIX, split_chroot};
+use platform::dns;
 use rustix::fs::{Access, access};
 
 use super::health::{Level, judge, request};
@@ -88,16 +90,25 @@ pub(super) fn run_cub(arguments: &[String]) -> Result<ExitCode> {
     let usage = "usage: cub zk-ready HOST:PORT[,HOST:PORT]... SECONDS";
     let [command, servers, seconds] = arguments else { return Err(usage.into()) };
     let seconds: u32 = seconds.parse().ok().filter(|_| command == "zk-ready").ok_or(usage)?;
-    let servers = servers.split_once('/').map_or(servers.as_str(), |(servers, _chroot)| servers);
+    let (servers, _chroot) = split_chroot(servers);
 
-    let is_serving = |server: &str| {
+    let is_serving = |server: &String| {
         let port = if server.contains(':') && !server.ends_with(']') { "" } else { ":2181" };
         let reply =
             request("srvr", &format!("{server}{port}"), REQUEST_TIMEOUT).unwrap_or_default();
         matches!(judge(&reply, Level::Serving, false), Some(Ok(_)))
     };
-    let is_ready = poll(seconds, BACKOFF, || servers.split(',').map(str::trim).any(is_serving));
+    let is_ready = poll(seconds, BACKOFF, || list_servers(servers).iter().any(is_serving));
     Ok(report(is_ready, &format!("no server of {servers} serves clients after {seconds} seconds")))
+}
+
+/// The servers of a connect string. A name with `dns-srv://` has none until its records appear.
+fn list_servers(servers: &str) -> Vec<String> {
+    let Some(name) = servers.trim().strip_prefix(SRV_PREFIX) else {
+        return servers.split(',').map(|server| server.trim().to_owned()).collect();
+    };
+    let targets = dns::services(name, dns::Scope::SearchDomains).unwrap_or_default();
+    targets.iter().map(|(host, port)| format!("{host}:{port}")).collect()
 }
 
 pub(super) fn run_dub(arguments: &[String]) -> Result<ExitCode> {

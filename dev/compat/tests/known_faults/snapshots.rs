@@ -136,6 +136,9 @@ fn a_very_deep_tree_is_loaded_saved_and_printed() {
     fixture.put("log.1", &log(&[create(1, &deepest)]));
 
     let mut server = fixture.start();
+    let script = format!("ulimit -s 1024; rookeeper tree /a --server {} | tail -1", server.addr());
+    assert_eq!(Workspace::without_server().stdout(&script), format!("{DEPTH} znodes\n"));
+
     let saved = fixture.file("snapshot.1");
     assert_soon("the start has written a snapshot", || saved.exists());
     server.restart_as(Kind::Java(Release::V3_10)).unwrap();

@@ -223,6 +223,7 @@ fn every_command_takes_srv_records() -> Result<()> {
              rookeeper 4lw ruok => 0 imok
              rookeeper cluster list --server {SRV}/app => 0 leader
              rookeeper sessions => 1 server 3 at zk.test.
+             rookeeper image wrap . -- cub zk-ready {SRV}/app 10 => 0
              rookeeper count /count 41 => 0 41
              rookeeper lock /lock -- echo held => 0 held
              rookeeper lock /lock --server dns-srv://none.test -- true => 125 no SRV records

@@ -44,16 +44,10 @@ pub(super) fn deserves_warning(key: &str, source: &str, has_tls: bool) -> bool {
         return true;
     }
     match name.strip_prefix("ssl.") {
-        Some(name) if !is_tls_key(name) => true,
+        Some(_) if !is_known() => true,
         Some(name) => source == CLIENT_VARIABLE && !begins_with_any(name, &SERVER_TLS_KEYS),
         None => looks_like_protection(name) && !is_known(),
     }
-}
-
-/// True if ZooKeeper has the key `ssl.NAME`. The table of keys has only a pattern for these.
-fn is_tls_key(name: &str) -> bool {
-    let name = name.strip_prefix("quorum.").unwrap_or(name);
-    ["authProvider", "sslProvider"].contains(&name) || tls::property_names().any(|it| it == name)
 }
 
 fn begins_with_any(key: &str, prefixes: &[&str]) -> bool {
