@@ -1,6 +1,7 @@
-//! The operations on a running ensemble that the commands and the web console share.
+//! The operations on a running ensemble, for the commands and the web console.
 //!
 //! - `members/`: finds the members, parses `srvr` and `mntr`, and compares their trees.
+//! - `cluster/`: adds, removes and promotes members, and moves the leadership.
 //! - `subtree/`: walks, copies and exports subtrees.
 //! - `undo/`: plans and applies the return of a subtree to an earlier moment.
 //! - `sessions/`: lists and closes the sessions of other clients.
@@ -11,6 +12,7 @@
 //! Nothing here prints. Notices and progress go to callbacks.
 
 pub mod acl;
+pub mod cluster;
 mod error;
 mod interim_acl;
 mod json;

@@ -2,21 +2,17 @@
 
 use command::CommandResult;
 use formats::escape::escape_field;
+use ops::cluster::{Admin, Report, quorum_size, voters};
 use ops::members::Mode;
 use rookeeper_client::{EnsembleConfig, Member};
 use serde_json::{Value, json};
 
-use super::admin::Admin;
-use super::rules;
-use super::survey::Report;
 use crate::common::output::{CommandOutput, align_columns};
 
 const HEADER: [&str; 5] = ["ID", "ROLE", "QUORUM:ELECTION", "CLIENT", "STATE"];
 
-pub(super) async fn run(admin: &mut Admin, as_json: bool) -> CommandResult {
-    let config = admin.read_config(admin.timeout()).await?;
-    let mut reports = admin.surveyor.survey(&config, &config.members).await;
-    admin.surveyor.add_reported_roles(&mut reports).await;
+pub(super) async fn run(admin: &mut Admin) -> CommandResult<CommandOutput> {
+    let (config, reports) = admin.list().await?;
     let members = || config.members.iter().zip(&reports);
 
     let rows = members().map(|(member, report)| cells(member, report));
@@ -39,8 +35,7 @@ pub(super) async fn run(admin: &mut Admin, as_json: bool) -> CommandResult {
         "groups": config.groups,
         "weights": config.weights,
     });
-    CommandOutput { lines, value }.print(as_json);
-    Ok(())
+    Ok(CommandOutput { lines, value })
 }
 
 fn peer_addresses(member: &Member) -> Vec<String> {
@@ -75,10 +70,10 @@ fn to_json(member: &Member, report: &Report) -> Value {
 }
 
 fn summary(config: &EnsembleConfig, reports: &[Report]) -> String {
-    let voters = rules::voters(config);
+    let voters = voters(config);
     let up = reports.iter().filter(|it| voters.contains(&it.id) && it.state.can_vote()).count();
     let quorum = match config.groups.is_empty() {
-        true => format!("a quorum is {}", rules::quorum_size(&voters)),
+        true => format!("a quorum is {}", quorum_size(&voters)),
         false => "the quorum is hierarchical".to_owned(),
     };
     let is_unknown = |it: &&Report| voters.contains(&it.id) && it.state.mode == Mode::Unknown;

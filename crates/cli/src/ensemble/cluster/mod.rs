@@ -1,30 +1,22 @@
 //! `rookeeper cluster`: lists and changes the members of a running ensemble, and moves its
-//! leadership.
-//!
-//! # Invariants
-//! - Each change of the members is conditional on the configuration version that was checked.
-//! - The voters change only if members that are known to be up form a quorum of the new voters.
-//! - A command whose result is already in place succeeds and changes nothing.
+//! leadership. The work is in `ops::cluster`.
 
-mod admin;
-mod change;
 mod list;
 mod local_access;
-mod rules;
-mod survey;
-mod transfer;
-mod wait;
+mod session;
 
 use std::net::IpAddr;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use command::CommandResult;
+use ops::cluster::{self, Admin, Change, ChangeOutcome, TransferOutcome};
 use rookeeper_client::Member;
+use serde_json::json;
 
+use crate::common::output::CommandOutput;
 use crate::common::runtime::run_client;
 use crate::common::session::Options;
-use admin::Admin;
-use change::Change;
 
 pub use local_access::allow_local_reconfig;
 
@@ -150,23 +142,61 @@ impl Cluster {
             | Cluster::Remove(ById { change, .. })
             | Cluster::Promote(ById { change, .. }) => &change.options,
         };
-        let mut admin = Admin::connect(&options.connection).await?;
-        let result = self.run_with(&mut admin).await;
+        let mut admin = session::connect(&options.connection).await?;
+        let result = self.run_with(&mut admin).await.map(|output| output.print(options.json));
         admin.close().await;
         result.map(|()| 0)
     }
 
-    async fn run_with(&self, admin: &mut Admin) -> CommandResult {
+    async fn run_with(&self, admin: &mut Admin) -> CommandResult<CommandOutput> {
         match self {
-            Cluster::List(List { options }) => list::run(admin, options.json).await,
+            Cluster::List(_) => list::run(admin).await,
             Cluster::Add(it) => {
-                Change::begin(admin, &it.change).await?.add(&it.member, it.via_observer).await
+                let change = it.change.begin(admin).await?;
+                change.add(&it.member, it.via_observer).await.map(change_output)
             }
-            Cluster::Remove(it) => Change::begin(admin, &it.change).await?.remove(it.id).await,
-            Cluster::Promote(it) => Change::begin(admin, &it.change).await?.promote(it.id).await,
-            Cluster::TransferLeader(it) => transfer::run(admin, it).await,
+            Cluster::Remove(it) => {
+                it.change.begin(admin).await?.remove(it.id).await.map(change_output)
+            }
+            Cluster::Promote(it) => {
+                it.change.begin(admin).await?.promote(it.id).await.map(change_output)
+            }
+            Cluster::TransferLeader(it) => {
+                let limit = Duration::from_secs(it.wait.into());
+                cluster::transfer_leader(admin, it.id, limit).await.map(transfer_output)
+            }
         }
     }
+}
+
+impl ChangeOptions {
+    async fn begin<'a>(&self, admin: &'a mut Admin) -> CommandResult<Change<'a>> {
+        let limit = Duration::from_secs(self.wait.into());
+        let options =
+            cluster::ChangeOptions { dry_run: self.dry_run, version: self.version, limit };
+        Change::begin(admin, options).await
+    }
+}
+
+fn change_output(outcome: ChangeOutcome) -> CommandOutput {
+    let lines: Vec<String> = outcome.config.members.iter().map(Member::to_string).collect();
+    let value = json!({
+        "changed": outcome.has_changed,
+        "version": format!("{:x}", outcome.config.version),
+        "lines": lines,
+        "steps": outcome.steps,
+    });
+    CommandOutput::new(outcome.summary, value)
+}
+
+fn transfer_output(outcome: TransferOutcome) -> CommandOutput {
+    let value = json!({
+        "changed": outcome.has_changed,
+        "leader": outcome.leader,
+        "previousLeader": outcome.previous,
+        "steps": outcome.steps,
+    });
+    CommandOutput::new(outcome.summary, value)
 }
 
 fn parse_line(text: &str) -> Result<Member, String> {

@@ -2,16 +2,28 @@
 
 use std::time::Duration;
 
-use command::{CommandError, CommandResult, eprint_line};
-use ops::members::Mode;
+use command::{CommandError, CommandResult};
 use rookeeper_client::{EnsembleConfig, Role};
-use serde_json::json;
 
-use super::TransferLeader;
 use super::admin::{Admin, TransferReply};
 use super::survey::{Report, find_leader};
 use super::wait::{Obstacle, Wait};
-use crate::common::output::CommandOutput;
+use crate::members::Mode;
+
+/// The result of a transfer, also of one that was not needed.
+#[derive(Debug)]
+pub struct TransferOutcome {
+    /// A line for the operator.
+    pub summary: String,
+    /// False if the successor led already.
+    pub has_changed: bool,
+    /// The leader at the end.
+    pub leader: i64,
+    /// The leader at the start, if it was found.
+    pub previous: Option<i64>,
+    /// The steps that the caller was notified of.
+    pub steps: Vec<String>,
+}
 
 /// One run of the command.
 struct Transfer<'a> {
@@ -19,19 +31,23 @@ struct Transfer<'a> {
     config: EnsembleConfig,
     /// The time limit of each step.
     limit: Duration,
-    /// The steps so far, for `--json`.
+    /// The steps so far.
     steps: Vec<String>,
 }
 
-pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> CommandResult {
+/// Makes server `id` the leader, or else a follower that is in sync. `limit` applies to each step.
+pub async fn transfer_leader(
+    admin: &mut Admin,
+    id: Option<i64>,
+    limit: Duration,
+) -> CommandResult<TransferOutcome> {
     let config = admin.read_config(admin.timeout()).await?;
-    let candidates = candidates(admin, &config, options.id)?;
-    let limit = Duration::from_secs(options.wait.into());
+    let candidates = candidates(admin, &config, id)?;
     let mut transfer = Transfer { admin, config, limit, steps: Vec::new() };
 
-    let (previous, successor) = transfer.choose(&candidates, options.id.is_some()).await?;
+    let (previous, successor) = transfer.choose(&candidates, id.is_some()).await?;
     let has_changed = previous != Some(successor);
-    let text = if has_changed {
+    let summary = if has_changed {
         transfer.request(successor).await?;
         transfer.wait_for_leader(previous, successor).await?;
         format!("server {successor} is now the leader")
@@ -39,14 +55,7 @@ pub(super) async fn run(admin: &mut Admin, options: &TransferLeader) -> CommandR
         format!("server {successor} is already the leader; nothing changed")
     };
 
-    let value = json!({
-        "changed": has_changed,
-        "leader": successor,
-        "previousLeader": previous,
-        "steps": transfer.steps,
-    });
-    CommandOutput::new(text, value).print(options.options.json);
-    Ok(())
+    Ok(TransferOutcome { summary, has_changed, leader: successor, previous, steps: transfer.steps })
 }
 
 /// Returns the servers from which the next leader is chosen.
@@ -95,7 +104,7 @@ impl Transfer<'_> {
             }
 
             let cause = reports.iter().map(Report::describe).collect::<Vec<_>>().join("; ");
-            wait.pause(Obstacle { cause, advice: None }).await?;
+            wait.pause(self.admin, Obstacle { cause, advice: None }).await?;
         }
     }
 
@@ -120,7 +129,7 @@ impl Transfer<'_> {
                 }
             };
 
-            let paused = wait.pause(Obstacle { cause, advice: None }).await;
+            let paused = wait.pause(self.admin, Obstacle { cause, advice: None }).await;
             paused.map_err(|error| if may_be_pending { unknown(error) } else { error })?;
         }
     }
@@ -145,12 +154,12 @@ impl Transfer<'_> {
                 return Err(CommandError::new(text));
             }
 
-            wait.pause(Obstacle { cause, advice: None }).await.map_err(unknown)?;
+            wait.pause(self.admin, Obstacle { cause, advice: None }).await.map_err(unknown)?;
         }
     }
 
     fn step(&mut self, text: String) {
-        eprint_line(&text);
+        self.admin.notify(&text);
         self.steps.push(text);
     }
 }

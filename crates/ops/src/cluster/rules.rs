@@ -3,17 +3,22 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use ops::members::parse_release;
 use rookeeper_client::{EnsembleConfig, Member, PeerAddress};
+
+use crate::members::parse_release;
 
 /// A set of server ids.
 pub(super) type Ids = BTreeSet<i64>;
 
-pub(super) fn voters(config: &EnsembleConfig) -> Ids {
+/// The ids of the members that have a vote.
+#[must_use]
+pub fn voters(config: &EnsembleConfig) -> Ids {
     config.voters().map(|member| member.id).collect()
 }
 
-pub(super) fn quorum_size(voters: &Ids) -> usize {
+/// The size of a majority.
+#[must_use]
+pub fn quorum_size(voters: &Ids) -> usize {
     voters.len() / 2 + 1
 }
 

@@ -8,15 +8,17 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use inspect::member_report::Question;
-use ops::members::{Inspector, Mode, WordError, guess_client, low_byte, server_id_byte};
 use rookeeper_client::{Client, EnsembleConfig, Member, Server, Zxid};
+
+use crate::members::{Inspector, Mode, WordError, guess_client, low_byte, server_id_byte};
 
 /// What a member does.
 #[derive(Clone, Debug, Default)]
-pub(super) struct State {
-    pub(super) mode: Mode,
+pub struct State {
+    /// Its role, or why it has none.
+    pub mode: Mode,
     /// Why the member is not up.
-    pub(super) problem: Option<String>,
+    pub problem: Option<String>,
     /// True if it does not serve because it is starting, electing or syncing.
     pub(super) is_looking: bool,
     /// The last transaction that the member had applied.
@@ -33,21 +35,26 @@ impl State {
     }
 
     /// True if the leader counts this server for the quorum of a configuration that names it.
-    pub(super) fn can_vote(&self) -> bool {
+    #[must_use]
+    pub fn can_vote(&self) -> bool {
         matches!(self.mode, Mode::Leader | Mode::Follower)
     }
 }
 
 /// The state of one member.
-pub(super) struct Report {
-    pub(super) id: i64,
-    pub(super) address: Option<Server>,
-    pub(super) state: State,
+pub struct Report {
+    /// The server id.
+    pub id: i64,
+    /// The client address that was asked.
+    pub address: Option<Server>,
+    /// What was found there.
+    pub state: State,
 }
 
 impl Report {
     /// Describes the state in a clause, such as `server 2 is down (zoo2:2181: ...)`.
-    pub(super) fn describe(&self) -> String {
+    #[must_use]
+    pub fn describe(&self) -> String {
         let state = match self.state.mode {
             Mode::Leader => "the leader",
             Mode::Follower => "a follower",

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use command::{CommandError, CommandResult, Suggestion, eprint_line};
-use formats::connect_string::split_chroot;
-use ops::{close_session, is_connection_error};
+use command::{CommandError, CommandResult, Suggestion};
+use futures_util::future::LocalBoxFuture;
 use rookeeper_client::{
-    Client, EnsembleConfig, ErrorCode, Member, ReadError, ReconfigError, SetError, State, Zxid,
+    Client, EnsembleConfig, ErrorCode, Member, ReadError, ReconfigError, Server, SetError, State,
+    Zxid,
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::rules;
 use super::survey::{Report, Surveyor};
-use crate::common::connection::{ConnectionOptions, TIMEOUT};
-use crate::common::session::{explain_session_error, open_session};
+use crate::members::Inspector;
+use crate::{close_session, is_connection_error};
 
 pub(super) const CONFIG: &str = "/zookeeper/config";
 
@@ -53,34 +53,70 @@ pub(super) enum TransferReply {
     Lost,
 }
 
-pub(super) struct Admin {
-    connection: ConnectionOptions,
+/// The program that runs an operation. It has the options of the connection, and the user.
+pub trait Caller {
+    /// The connect string. It has no chroot, because the configuration is outside every chroot.
+    fn servers(&self) -> &str;
+
+    /// Opens a session with those servers, at the start and after an expiry.
+    fn open_session(&self) -> LocalBoxFuture<'_, CommandResult<Client>>;
+
+    /// Replaces the error of a request with its cause, if that lies in the session.
+    fn explain_error(&self, client: &Client, error: CommandError) -> CommandError;
+
+    /// The options that make a suggested command reach the same ensemble.
+    fn to_words(&self) -> [String; 2];
+
+    /// Receives a step, or the progress of a wait.
+    fn notify(&self, line: &str);
+}
+
+/// A session with an ensemble, and the addresses at which its members were found.
+pub struct Admin {
+    caller: Box<dyn Caller>,
     client: Client,
+    timeout: Duration,
     pub(super) surveyor: Surveyor,
 }
 
 impl Admin {
-    pub(super) async fn connect(options: &ConnectionOptions) -> CommandResult<Admin> {
-        let surveyor = Surveyor::new(options.inspector(TIMEOUT), options.servers()?);
-        let mut connection = options.clone();
-        // The configuration is outside every chroot.
-        connection.server.truncate(split_chroot(&options.server).0.len());
-        let client = open_session(&connection).await?;
-        Ok(Admin { surveyor, connection, client })
+    /// Opens the session. The members are also looked for at `seeds`, and the inspector's timeout
+    /// limits each request.
+    pub async fn connect(
+        caller: Box<dyn Caller>,
+        inspector: Inspector,
+        seeds: Vec<Server>,
+    ) -> CommandResult<Admin> {
+        let timeout = inspector.timeout;
+        let client = caller.open_session().await?;
+        Ok(Admin { caller, client, timeout, surveyor: Surveyor::new(inspector, seeds) })
     }
 
-    pub(super) async fn close(&self) {
+    /// Closes the session.
+    pub async fn close(&self) {
         close_session(&self.client).await;
+    }
+
+    /// Returns the committed configuration, and a report on each of its members, in their order.
+    pub async fn list(&mut self) -> CommandResult<(EnsembleConfig, Vec<Report>)> {
+        let config = self.read_config(self.timeout()).await?;
+        let mut reports = self.surveyor.survey(&config, &config.members).await;
+        self.surveyor.add_reported_roles(&mut reports).await;
+        Ok((config, reports))
+    }
+
+    pub(super) fn notify(&self, line: &str) {
+        self.caller.notify(line);
     }
 
     /// A `rookeeper cluster` command for the same ensemble.
     pub(super) fn suggest(&self, verb: &str, operand: impl std::fmt::Display) -> Suggestion {
-        Suggestion::new("rookeeper cluster").arg(verb).arg(operand).args(self.connection.to_words())
+        Suggestion::new("rookeeper cluster").arg(verb).arg(operand).args(self.caller.to_words())
     }
 
     /// The time limit of one request.
     pub(super) fn timeout(&self) -> Duration {
-        self.connection.timeout.unwrap_or(TIMEOUT)
+        self.timeout
     }
 
     /// A zxid that is at least as new as the last [`read_config`](Self::read_config).
@@ -107,7 +143,7 @@ impl Admin {
                 Ok(Ok(node)) => break node,
                 Ok(Err((Some(ErrorCode::ConnectionLoss), _))) => sleep(POLL_INTERVAL).await,
                 Ok(Err(_)) if self.client.status().state == State::Expired => {
-                    self.client = open_session(&self.connection).await?;
+                    self.client = self.caller.open_session().await?;
                 }
                 Ok(Err((Some(ErrorCode::NoNode), _))) => {
                     let text = "there is no member list; that needs ZooKeeper 3.5 or later";
@@ -115,12 +151,12 @@ impl Admin {
                 }
                 Ok(Err((code, text))) => {
                     let error = CommandError::request(CONFIG, code, &text);
-                    return Err(explain_session_error(&self.client, error));
+                    return Err(self.caller.explain_error(&self.client, error));
                 }
                 Err(_) => {
                     return Err(CommandError::unavailable(format!(
                         "cannot read the configuration from {} within {} s; see rookeeper status",
-                        self.connection.server,
+                        self.caller.servers(),
                         limit.as_secs()
                     )));
                 }
@@ -192,7 +228,7 @@ impl Admin {
                     return Err(explain(&error));
                 }
                 Ok(_) | Err(_) => {
-                    eprint_line("the reply was lost; reading the configuration for the outcome");
+                    self.notify("the reply was lost; reading the configuration for the outcome");
                     may_be_pending = true;
                     "no reply arrived"
                 }
@@ -215,7 +251,7 @@ impl Admin {
                 });
             }
 
-            eprint_line(&format!("{cause}; retrying"));
+            self.notify(&format!("{cause}; retrying"));
             sleep(5 * POLL_INTERVAL).await;
         }
     }

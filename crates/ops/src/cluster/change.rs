@@ -3,17 +3,14 @@
 use std::slice;
 use std::time::Duration;
 
-use command::{CommandError, CommandResult, eprint_line};
-use ops::members::Mode;
+use command::{CommandError, CommandResult};
 use rookeeper_client::{EnsembleConfig, Member, Role};
-use serde_json::json;
 
-use super::ChangeOptions;
 use super::admin::{Admin, Edit, outdated};
 use super::rules::{self, Ids};
 use super::survey::{Report, State, find_leader};
 use super::wait::{Obstacle, Wait};
-use crate::common::output::CommandOutput;
+use crate::members::Mode;
 
 /// The advice for a joiner that runs and finds no leader. No server reveals whether it admits only
 /// members.
@@ -43,32 +40,59 @@ impl Goal {
     }
 }
 
+/// How a change is made.
+#[derive(Clone, Copy, Debug)]
+pub struct ChangeOptions {
+    /// True to run the checks and report the steps, but change nothing.
+    pub dry_run: bool,
+    /// The version that the configuration must have.
+    pub version: Option<i64>,
+    /// The time limit of each step.
+    pub limit: Duration,
+}
+
+/// The result of a change, also of one that was not needed.
+#[derive(Debug)]
+pub struct ChangeOutcome {
+    /// A line for the operator.
+    pub summary: String,
+    /// True if a new configuration was committed.
+    pub has_changed: bool,
+    /// The configuration at the end.
+    pub config: EnsembleConfig,
+    /// The steps that the caller was notified of.
+    pub steps: Vec<String>,
+}
+
 /// One run of a command that changes the members.
-pub(super) struct Change<'a> {
+pub struct Change<'a> {
     admin: &'a mut Admin,
-    options: &'a ChangeOptions,
+    options: ChangeOptions,
     /// The configuration that the checks apply to.
     config: EnsembleConfig,
     first_version: i64,
-    /// The steps so far, for `--json`.
+    /// The steps so far.
     steps: Vec<String>,
 }
 
 impl<'a> Change<'a> {
-    pub(super) async fn begin(
-        admin: &'a mut Admin,
-        options: &'a ChangeOptions,
-    ) -> CommandResult<Change<'a>> {
+    /// Reads the configuration that the change starts from.
+    pub async fn begin(admin: &'a mut Admin, options: ChangeOptions) -> CommandResult<Change<'a>> {
         let config = admin.read_config(admin.timeout()).await?;
         Ok(Change { admin, options, first_version: config.version, config, steps: Vec::new() })
     }
 
-    pub(super) async fn add(mut self, member: &Member, via_observer: bool) -> CommandResult {
+    /// Adds a member once it has caught up, or `via_observer` if it cannot catch up before.
+    pub async fn add(
+        mut self,
+        member: &Member,
+        via_observer: bool,
+    ) -> CommandResult<ChangeOutcome> {
         let id = member.id;
         let role = role_name(member.role);
         if let Some(existing) = self.config.member(id) {
             if rules::has_member(&self.config, member) {
-                return self.finish(&format!("server {id} is already {role}"));
+                return Ok(self.finish(&format!("server {id} is already {role}")));
             }
 
             let is_promotion =
@@ -93,12 +117,13 @@ impl<'a> Change<'a> {
             true => self.join_via_observer(member).await?,
             false => self.join(member).await?,
         }
-        self.finish_change(&format!("server {id} is now {role}"))
+        Ok(self.finish_change(&format!("server {id} is now {role}")))
     }
 
-    pub(super) async fn remove(mut self, id: i64) -> CommandResult {
+    /// Removes a member, unless the remaining voters that are up would be no quorum.
+    pub async fn remove(mut self, id: i64) -> CommandResult<ChangeOutcome> {
         let Some(role) = self.config.member(id).map(|member| member.role) else {
-            return self.finish(&format!("server {id} is not a member"));
+            return Ok(self.finish(&format!("server {id} is not a member")));
         };
 
         let mut voters = rules::voters(&self.config);
@@ -127,16 +152,17 @@ impl<'a> Change<'a> {
             self.wait_for_quorum().await.map_err(committed)?;
         }
 
-        self.finish_change(&format!("server {id} is removed and can be stopped"))
+        Ok(self.finish_change(&format!("server {id} is removed and can be stopped")))
     }
 
-    pub(super) async fn promote(mut self, id: i64) -> CommandResult {
+    /// Turns an observer into a voter.
+    pub async fn promote(mut self, id: i64) -> CommandResult<ChangeOutcome> {
         let Some(mut member) = self.config.member(id).cloned() else {
             let text = format!("server {id} is not a member; add it with rookeeper cluster add");
             return Err(CommandError::new(text));
         };
         if member.role == Role::Participant {
-            return self.finish(&format!("server {id} is already a voter"));
+            return Ok(self.finish(&format!("server {id} is already a voter")));
         }
 
         member.role = Role::Participant;
@@ -159,7 +185,7 @@ impl<'a> Change<'a> {
             self.join(&member).await.map_err(|error| error.advise(&resume))?;
         }
 
-        self.finish_change(&format!("server {id} is now a voter"))
+        Ok(self.finish_change(&format!("server {id} is now a voter")))
     }
 
     /// Adds a server that is not a member, once it has caught up.
@@ -304,7 +330,7 @@ impl<'a> Change<'a> {
             return Ok(());
         }
         self.step(format!("asking the leader to {action}"));
-        self.config = self.admin.commit(edit, &self.config, self.limit()).await?;
+        self.config = self.admin.commit(edit, &self.config, self.options.limit).await?;
         self.step(format!("committed version {:x}", self.config.version));
         Ok(())
     }
@@ -320,9 +346,9 @@ impl<'a> Change<'a> {
         }
 
         self.step(format!("waiting for {action}"));
-        let mut wait = Wait::new(action, self.limit());
+        let mut wait = Wait::new(action, self.options.limit);
         while let Some(obstacle) = self.find_obstacle(member, goal).await? {
-            wait.pause(obstacle).await?;
+            wait.pause(self.admin, obstacle).await?;
         }
         Ok(())
     }
@@ -358,7 +384,7 @@ impl<'a> Change<'a> {
     }
 
     async fn check_version(&mut self) -> CommandResult {
-        match self.admin.read_config(self.limit()).await? {
+        match self.admin.read_config(self.options.limit).await? {
             config if config.version == self.config.version => Ok(()),
             config => Err(outdated(self.config.version, &config)),
         }
@@ -369,7 +395,7 @@ impl<'a> Change<'a> {
         let action = "a quorum to serve under a new leader";
         self.step(format!("waiting for {action}"));
 
-        let mut wait = Wait::new(action.to_owned(), self.limit());
+        let mut wait = Wait::new(action.to_owned(), self.options.limit);
         loop {
             let reports = self.admin.survey_voters(&self.config).await;
             if rules::spare_voters(&rules::voters(&self.config), &able_to_vote(&reports)).is_some()
@@ -379,41 +405,28 @@ impl<'a> Change<'a> {
 
             let missing = reports.iter().filter(|report| !report.state.can_vote());
             let cause = missing.map(Report::describe).collect::<Vec<_>>().join("; ");
-            wait.pause(Obstacle { cause, advice: None }).await?;
+            wait.pause(self.admin, Obstacle { cause, advice: None }).await?;
         }
     }
 
-    fn limit(&self) -> Duration {
-        Duration::from_secs(self.options.wait.into())
-    }
-
     fn step(&mut self, text: String) {
-        eprint_line(&formats::escape::escape_field(&text));
+        self.admin.notify(&formats::escape::escape_field(&text));
         self.steps.push(text);
     }
 
-    fn finish_change(self, result: &str) -> CommandResult {
+    fn finish_change(self, result: &str) -> ChangeOutcome {
         let is_dry_run = self.options.dry_run;
         self.finish(if is_dry_run { "dry run: the checks passed" } else { result })
     }
 
-    fn finish(self, result: &str) -> CommandResult {
-        let version = format!("{:x}", self.config.version);
-        let has_changed = self.config.version != self.first_version;
-        let text = match has_changed {
-            true => format!("{result}; the configuration has version {version}"),
+    fn finish(self, result: &str) -> ChangeOutcome {
+        let version = self.config.version;
+        let has_changed = version != self.first_version;
+        let summary = match has_changed {
+            true => format!("{result}; the configuration has version {version:x}"),
             false => format!("{result}; nothing changed"),
         };
-
-        let lines: Vec<String> = self.config.members.iter().map(Member::to_string).collect();
-        let value = json!({
-            "changed": has_changed,
-            "version": version,
-            "lines": lines,
-            "steps": self.steps,
-        });
-        CommandOutput::new(text, value).print(self.options.options.json);
-        Ok(())
+        ChangeOutcome { summary, has_changed, config: self.config, steps: self.steps }
     }
 }
 

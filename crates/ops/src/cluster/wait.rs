@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use command::{CommandError, CommandResult, eprint_line};
+use command::{CommandError, CommandResult};
 use tokio::time::{Instant, sleep};
 
-use super::admin::POLL_INTERVAL;
+use super::admin::{Admin, POLL_INTERVAL};
 
 /// How often a wait reports an unchanged cause.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
@@ -35,7 +35,11 @@ impl Wait {
     }
 
     /// Reports `obstacle` and sleeps until the next look, or fails after the deadline.
-    pub(super) async fn pause(&mut self, Obstacle { cause, advice }: Obstacle) -> CommandResult {
+    pub(super) async fn pause(
+        &mut self,
+        admin: &Admin,
+        Obstacle { cause, advice }: Obstacle,
+    ) -> CommandResult {
         let elapsed = self.start.elapsed();
         let obstacle = match advice.filter(|_| elapsed >= ADVICE_DELAY.min(self.limit)) {
             Some(advice) => format!("{cause}; {advice}"),
@@ -53,7 +57,7 @@ impl Wait {
         let is_due =
             |(last, at): &(String, Instant)| *last != obstacle || at.elapsed() >= PROGRESS_INTERVAL;
         if self.printed.as_ref().is_none_or(is_due) {
-            eprint_line(&format!(
+            admin.notify(&format!(
                 "  {} s: {}",
                 elapsed.as_secs(),
                 formats::escape::escape_field(&obstacle)

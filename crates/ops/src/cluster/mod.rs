@@ -1,0 +1,21 @@
+//! Changes the members of a running ensemble, and moves its leadership.
+//!
+//! # Invariants
+//! - Each change of the members is conditional on the configuration version that was checked.
+//! - The voters change only if members that are known to be up form a quorum of the new voters.
+//! - A command whose result is already in place succeeds and changes nothing.
+
+mod admin;
+mod change;
+mod local_access;
+mod rules;
+mod survey;
+mod transfer;
+mod wait;
+
+pub use admin::{Admin, Caller};
+pub use change::{Change, ChangeOptions, ChangeOutcome};
+pub use local_access::allow_local_reconfig;
+pub use rules::{quorum_size, voters};
+pub use survey::{Report, State};
+pub use transfer::{TransferOutcome, transfer_leader};
