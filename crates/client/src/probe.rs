@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use formats::srvr::Mode;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::address::Server;
@@ -21,8 +22,7 @@ pub(crate) async fn is_writable(shared: &Shared, server: &Server) -> bool {
 /// Returns true if the server is reachable and part of a quorum. Every server allows `srvr`.
 pub(crate) async fn is_serving(shared: &Shared, server: &Server) -> bool {
     let response = send(shared, server, b"srvr", SRVR_BYTES_MAX, SRVR_TIMEOUT).await;
-    let is_mode = |line| matches!(line, "Mode: leader" | "Mode: follower" | "Mode: observer");
-    String::from_utf8_lossy(&response).lines().any(is_mode)
+    Mode::of_reply(&String::from_utf8_lossy(&response)).is_some_and(|mode| mode.is_member())
 }
 
 /// Returns as much of the response as arrives in time.

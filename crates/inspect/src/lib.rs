@@ -5,7 +5,6 @@
 //! - `applications/`: which application a znode belongs to.
 //! - `archive/`: the format of a backup, with its reader and its writer.
 //! - `admin_port/`: fetches snapshots and history from a server.
-//! - `member_report`: the state of a running member, as the server writes it and `ops` reads it.
 //! - `retention_file`: how much history a purge must keep.
 //! - `acl`: ACLs as text.
 
@@ -14,7 +13,6 @@ pub mod admin_port;
 pub mod applications;
 pub mod archive;
 pub mod history;
-pub mod member_report;
 pub mod retention_file;
 pub mod usage;
 

@@ -16,6 +16,7 @@ use std::sync::mpsc::{self, SyncSender};
 use std::time::{Duration, Instant};
 
 use command::{CommandError, CommandResult, eprint_line, outln};
+use formats::srvr::Mode;
 use tree::DigestScheme;
 
 use config_file::ConfigFile;
@@ -164,7 +165,7 @@ fn is_serving(server: &str) -> io::Result<bool> {
 
     let mut reply = String::new();
     stream.read_to_string(&mut reply)?;
-    Ok(reply.contains("Mode: "))
+    Ok(Mode::of_reply(&reply).is_some())
 }
 
 /// Fails if a port of this server is taken, before any file is written.

@@ -50,7 +50,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "wire", "storage", "tls", "tree", "client", "base",
         ],
     ),
-    ("console", &["ops", "command", "inspect", "httpd", "client", "tls", "tree"]),
+    ("console", &["formats", "ops", "command", "inspect", "httpd", "client", "tls", "tree"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
     ("image", &["platform", "config", "formats", "sasl", "storage", "tree", "zab", "base"]),
     ("devtools", &[]),

@@ -9,7 +9,7 @@ use clap::ArgMatches;
 use command::{CommandError, CommandResult, eprint_line};
 use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv};
 use formats::connect_string::split_chroot;
-use inspect::member_report::{Directories, Question};
+use formats::member_report::{Directories, Question};
 use ops::LocalMember;
 use rookeeper_client::{Client, Server};
 use storage::DirectoryOptions;
@@ -249,14 +249,18 @@ pub fn find_development_server(
             let mut connection =
                 ConnectionOptions { server: format!("{server}{chroot}"), ..connection.clone() };
             if !platform::IS_WINDOWS {
-                attach(&mut connection, &data_dir).await?;
+                attach(&mut connection, data_dir.as_ref()).await?;
             }
 
             // The port may be a tunnel, so only the answer on the local socket counts.
             if let Some(Directories { data_dir, data_log_dir, is_member, .. }) =
                 ask(&connection, &server).await
             {
-                let dirs = DirectoryOptions { data_dir, data_log_dir, autocreate: false };
+                let dirs = DirectoryOptions {
+                    data_dir: data_dir.into(),
+                    data_log_dir: data_log_dir.into(),
+                    autocreate: false,
+                };
                 return Ok(Some(DevelopmentServer { dirs, is_member, connection }));
             }
         }

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use command::{CommandError, CommandResult, eprint_line, outln, write_output};
 use formats::escape::{escape_field, escape_json};
+use formats::member_report::Question;
 use futures_util::future::join_all;
 use inspect::history::{Moment, Source};
-use inspect::member_report::Question;
 use ops::PathContext;
 use ops::sessions::parse_session_id;
 use ops::undo::{

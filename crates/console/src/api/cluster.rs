@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use formats::member_report::Question;
 use futures_util::future::join_all;
-use inspect::member_report::Question;
 use ops::Login;
 use ops::members::{
     Divergences, Inspector, MemberCache, Members, Probe, Row, Seeds, WordError, assess,

@@ -5,6 +5,7 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
+use formats::srvr::Mode;
 use formats::text::decode_lossy;
 
 use super::server::Server;
@@ -102,11 +103,11 @@ pub(super) fn output_of(command: &mut Command) -> String {
 
 /// Returns `None` if the text is not a server's reply.
 pub(super) fn judge(reply: &str, level: Level, are_acls_pending: bool) -> Option<Result<String>> {
-    Some(match reply.lines().find(|line| line.starts_with("Mode: ")) {
+    Some(match Mode::of_reply(reply) {
         Some(_) if are_acls_pending && level != Level::Serving => {
             Err("the initial ACLs are not set yet".into())
         }
-        Some(mode) => Ok(mode.into()),
+        Some(mode) => Ok(format!("Mode: {}", mode.name())),
         None if !reply.contains("not currently serving") => return None,
         None if level <= Level::Loaded => Ok("running, but not serving".into()),
         None => Err("the server has no quorum, or is loading or syncing".into()),

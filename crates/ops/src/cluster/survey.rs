@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use formats::member_report::Question;
 use futures_util::future::join_all;
-use inspect::member_report::Question;
 use rookeeper_client::{Client, EnsembleConfig, Member, Server, Zxid};
 
 use crate::members::{Inspector, Mode, WordError, guess_client, low_byte, server_id_byte};
@@ -142,7 +142,7 @@ impl Surveyor {
             for Report { id, state, .. } in
                 reports.iter_mut().filter(|it| it.state.mode == Mode::Unknown)
             {
-                let Some(mode) = Mode::reported_by(&known, *id) else { continue };
+                let Some(mode) = known.mode_of(*id) else { continue };
                 state.mode = mode;
                 state.problem = state
                     .problem

@@ -10,8 +10,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use formats::member_report::{MemberReport, Question};
+use formats::srvr::hex;
 use futures_util::future::join_all;
-use inspect::member_report::{MemberReport, Question, hex};
 use rookeeper_client::{Client, Server};
 
 use super::health::describe_unanswered;

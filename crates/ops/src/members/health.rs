@@ -2,8 +2,8 @@
 
 use command::CommandError;
 use formats::escape::escape_field;
+use formats::member_report::{MemberReport, Question};
 use futures_util::future::join_all;
-use inspect::member_report::{MemberReport, Question};
 use rookeeper_client::Server;
 use serde::Serialize;
 
@@ -181,8 +181,7 @@ fn doubt_guesses(rows: &mut [Row], targets: &[Target]) {
 /// Gives a member that could not be asked the role that another one knows it to have.
 fn add_reported_roles(rows: &mut [Row], targets: &[Target]) {
     for (index, target) in targets.iter().enumerate() {
-        let reported =
-            rows.iter().find_map(|it| it.id.zip(Mode::reported_by(&it.report, target.id?)));
+        let reported = rows.iter().find_map(|it| it.id.zip(it.report.mode_of(target.id?)));
         let row = &mut rows[index];
         let is_in_doubt = row.srvr.mode == Mode::Unknown
             || row.srvr.mode == Mode::Down && target.origin.get() == Origin::Guess;

@@ -1,7 +1,7 @@
 //! Asks each member how far back its history goes (C-213).
 
+use formats::member_report::{MemberReport, Question};
 use futures_util::future::join_all;
-use inspect::member_report::{MemberReport, Question};
 use serde::Serialize;
 
 use super::{Inspector, Row};

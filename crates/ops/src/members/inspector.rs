@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use inspect::member_report::{MemberReport, Question};
+use formats::member_report::{MemberReport, Question};
 use rookeeper_client::{AddressError, Client, Server, Transport};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

@@ -1,72 +1,7 @@
 //! Parses the replies to `srvr` and `mntr`.
 
-use inspect::member_report::{MemberReport, field, hex};
+use formats::srvr::{Mode, field, hex};
 use serde::{Serialize, Serializer};
-
-/// The mode that a server reports, or why it reports none.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Mode {
-    /// It leads a quorum.
-    Leader,
-    /// It follows a leader.
-    Follower,
-    /// It follows a leader without a vote.
-    Observer,
-    /// It belongs to no ensemble.
-    Standalone,
-    /// A mode without a quorum, such as `read-only`.
-    Other(String),
-    /// It runs, but serves no clients.
-    NotServing,
-    /// It does not respond.
-    Down,
-    /// It could not be asked, or its reply has no mode.
-    #[default]
-    Unknown,
-}
-
-impl Mode {
-    fn parse(name: &str) -> Mode {
-        let mut known =
-            [Mode::Leader, Mode::Follower, Mode::Observer, Mode::Standalone].into_iter();
-        known.find(|mode| mode.name() == name).unwrap_or_else(|| Mode::Other(name.to_owned()))
-    }
-
-    /// The role that the author of `report` knows server `id` to have.
-    pub fn reported_by(report: &MemberReport, id: i64) -> Option<Mode> {
-        if report.leader == Some(id) {
-            Some(Mode::Leader)
-        } else if report.followers.contains(&id) {
-            Some(Mode::Follower)
-        } else {
-            report.observers.contains(&id).then_some(Mode::Observer)
-        }
-    }
-
-    /// The name in tables and in JSON.
-    pub fn name(&self) -> &str {
-        match self {
-            Mode::Leader => "leader",
-            Mode::Follower => "follower",
-            Mode::Observer => "observer",
-            Mode::Standalone => "standalone",
-            Mode::Other(name) => name,
-            Mode::NotServing => "not-serving",
-            Mode::Down => "down",
-            Mode::Unknown => "unknown",
-        }
-    }
-
-    /// True if the server serves as part of an ensemble.
-    pub fn is_member(&self) -> bool {
-        matches!(self, Mode::Leader | Mode::Follower | Mode::Observer)
-    }
-
-    /// True if the server accepts writes.
-    pub fn is_serving(&self) -> bool {
-        self.is_member() || *self == Mode::Standalone
-    }
-}
 
 /// The reply to `srvr`. The fields that are serialized are those of `rookeeper status --json`.
 #[derive(Default, Serialize)]
@@ -116,7 +51,7 @@ impl Srvr {
         let number = |name| field(srvr, name)?.parse().ok();
         let latency = |n| field(srvr, "Latency min/avg/max")?.split('/').nth(n)?.parse().ok();
         Srvr {
-            mode: field(srvr, "Mode").map_or(Mode::Unknown, Mode::parse),
+            mode: Mode::of_reply(srvr).unwrap_or_default(),
             zxid: field(srvr, "Zxid").and_then(hex),
             latency_avg_ms: latency(1),
             latency_max_ms: latency(2),

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use base::SessionId;
-use inspect::member_report::{Directories, MemberReport, Question};
+use formats::member_report::{Directories, MemberReport, Question};
 use node::{
     ClientError, ClientInput, Completion, ConnectionEvent, ConnectionHost, DirectReads, Handshake,
     Input, LARGE_REQUEST_BYTES, Replica, SaslExchange, SaslStep, ServerMode, WordMatch,
@@ -354,8 +354,8 @@ impl ConnectionHost for Host<'_> {
 fn describe_directories(status: &StatusCollector) -> String {
     let storage::Layout { snap_dir, log_dir } = status.driver.shared.directory.layout();
     let directories = Directories {
-        data_dir: platform::file::parent(snap_dir).into(),
-        data_log_dir: platform::file::parent(log_dir).into(),
+        data_dir: platform::file::parent(snap_dir).display().to_string(),
+        data_log_dir: platform::file::parent(log_dir).display().to_string(),
         port: status.client_port.load(Ordering::Relaxed),
         is_member: status.driver.links.is_some(),
     };

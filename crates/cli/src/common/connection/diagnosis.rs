@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use command::CommandError;
 use formats::escape::escape_field;
+use formats::member_report::Question;
 use futures_util::future::join_all;
-use inspect::member_report::Question;
 use ops::ClientSettings;
 use ops::members::{Inspector, find_tls_ports};
 use rookeeper_client::{Client, ConnectCause, ErrorCode, Server};

@@ -6,6 +6,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 use std::{fs, iter, thread};
 
+use formats::srvr::Mode;
 use sha2::{Digest, Sha256};
 
 use super::{pod, volume, votes};
@@ -74,15 +75,13 @@ fn record_sender(request: &[u8], own_host: &str) -> Option<()> {
 
 pub(super) fn own_report(has_server: bool) -> Result<Report> {
     let status = has_server.then(|| request("srvr", "127.0.0.1:2181", LOCAL_TIMEOUT)).flatten();
-    let is_leader = status.as_ref().is_some_and(|it| it.contains("\nMode: leader"));
-    let is_serving =
-        status.is_some_and(|it| it.contains("\nMode: ") && !it.contains("Mode: read-only"));
+    let mode = status.as_deref().and_then(Mode::of_reply).unwrap_or_default();
 
     // The volume is read last, so that it has the identity of the ensemble that is served.
     let report = volume::read()?.report(&pod::release()?, pod::server_id()?, has_server);
     Ok(Report {
-        is_serving,
-        is_leader,
+        is_serving: mode.is_serving(),
+        is_leader: mode == Mode::Leader,
         is_asking: votes::is_asking(),
         revision: variable("CHART_REVISION"),
         problem: pod::read(pod::PROBLEM).ok(),

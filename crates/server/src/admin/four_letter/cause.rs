@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use inspect::member_report::MemberReport;
+use formats::member_report::MemberReport;
 use storage::ReplacedFiles;
 
 use crate::admin::status::StatusCollector;

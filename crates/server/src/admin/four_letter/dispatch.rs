@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use engine::explain_obstacle;
-use inspect::member_report::{MemberReport, Question};
+use formats::member_report::{MemberReport, Question};
 use tree::ConnId;
 
 use super::text::truncation_notice;

@@ -2,9 +2,13 @@
 //!
 //! Released servers and users' scripts know these lines, so a key never changes.
 
-use std::collections::BTreeSet;
-use std::fmt::{self, Display};
-use std::path::PathBuf;
+use alloc::borrow::ToOwned;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString};
+use core::fmt::{self, Display};
+
+use crate::srvr::{Mode, field, hex};
 
 /// A suffix of `srvr`. Each fills a part of a [`MemberReport`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,9 +90,9 @@ pub struct MemberReport {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Directories {
     /// Its `dataDir`.
-    pub data_dir: PathBuf,
+    pub data_dir: String,
     /// Its `dataLogDir`.
-    pub data_log_dir: PathBuf,
+    pub data_log_dir: String,
     /// Its plaintext client port, or -1. Through a tunnel, this is not the port that was asked.
     pub port: i32,
     /// False if it is standalone.
@@ -126,6 +130,18 @@ impl MemberReport {
             directories: field(reply, "Directories").and_then(Directories::parse),
         }
     }
+
+    /// The role that the author of this report knows server `id` to have.
+    #[must_use]
+    pub fn mode_of(&self, id: i64) -> Option<Mode> {
+        if self.leader == Some(id) {
+            Some(Mode::Leader)
+        } else if self.followers.contains(&id) {
+            Some(Mode::Follower)
+        } else {
+            self.observers.contains(&id).then_some(Mode::Observer)
+        }
+    }
 }
 
 impl Display for MemberReport {
@@ -160,9 +176,7 @@ impl Directories {
     }
 
     fn to_json(&self) -> serde_json::Value {
-        let data_dir = self.data_dir.to_string_lossy();
-        let data_log_dir = self.data_log_dir.to_string_lossy();
-        serde_json::json!([data_dir, data_log_dir, self.port, self.is_member])
+        serde_json::json!([self.data_dir, self.data_log_dir, self.port, self.is_member])
     }
 }
 
@@ -174,18 +188,8 @@ fn join_ids(ids: &BTreeSet<i64>) -> Option<String> {
     ids.iter().map(i64::to_string).reduce(|all, id| format!("{all},{id}"))
 }
 
-fn number<T: std::str::FromStr>(reply: &str, key: &str) -> Option<T> {
+fn number<T: core::str::FromStr>(reply: &str, key: &str) -> Option<T> {
     field(reply, key)?.parse().ok()
-}
-
-/// The value of a `Name: value` line of `srvr`.
-pub fn field<'a>(srvr: &'a str, name: &str) -> Option<&'a str> {
-    srvr.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
-}
-
-/// Reads a zxid or a digest.
-pub fn hex(text: &str) -> Option<u64> {
-    u64::from_str_radix(text.trim_start_matches("0x"), 16).ok()
 }
 
 #[cfg(test)]
