@@ -10,8 +10,7 @@ use inspect::history::{Moment, Source};
 use ops::PathContext;
 use ops::sessions::parse_session_id;
 use ops::undo::{
-    Action, Chroot, DeletedBy, Past, Plan, Row, Scope, UndoOptions, is_other_ensemble,
-    other_ensemble, topmost_missing,
+    Action, Chroot, DeletedBy, Past, Plan, PlanError, Row, Scope, UndoOptions, topmost_missing,
 };
 use rookeeper_client::{Client, SessionId, Zxid};
 use serde_json::json;
@@ -144,12 +143,13 @@ impl Undo {
         with_session(connection, async |client| {
             match self.plan(client, source, ensemble_id, connection).await {
                 Ok(plan) => self.undo(client, &plan, connection).await,
-                Err(error) if is_other_ensemble(&error) => Err(error.with_line(&format!(
-                    "nothing was written to {}; correct --server or ROOKEEPER_SERVER, or pass \
+                Err(error @ PlanError::OtherEnsemble(_)) => Err(CommandError::from(error)
+                    .with_line(&format!(
+                        "nothing was written to {}; correct --server or ROOKEEPER_SERVER, or pass \
                      --other-ensemble",
-                    connection.server
-                ))),
-                Err(error) => Err(error),
+                        connection.server
+                    ))),
+                Err(PlanError::Failed(error)) => Err(error),
             }
         })
     }
@@ -160,7 +160,7 @@ impl Undo {
         source: Source,
         ensemble_id: Option<String>,
         connection: &ConnectionOptions,
-    ) -> CommandResult<Plan> {
+    ) -> Result<Plan, PlanError> {
         // A local operator has reached the server that holds the source's files.
         let allows_other_ensemble = self.other_ensemble || connection.settings.local.is_some();
         let has_same_id = match ensemble_id.filter(|_| !allows_other_ensemble) {
@@ -193,7 +193,7 @@ impl Undo {
         let past = tokio::task::spawn_blocking(read).await.map_err(CommandError::new)?;
         let past = past.map_err(CommandError::new)?;
         if let Some(evidence) = reached.and_then(|zxid| past.lacks(zxid)) {
-            return Err(other_ensemble(&evidence));
+            return Err(PlanError::OtherEnsemble(evidence));
         }
 
         let options = UndoOptions {
@@ -305,7 +305,7 @@ fn is_up_to_date(source: &Source) -> bool {
 }
 
 /// Returns false if no server names its ensemble.
-async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandResult<bool> {
+async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> Result<bool, PlanError> {
     let inspector = connection.inspector(ID_TIMEOUT);
     let servers = connection.servers()?;
     let reports =
@@ -313,9 +313,9 @@ async fn check_ensemble_id(id: &str, connection: &ConnectionOptions) -> CommandR
 
     let ids = reports.iter().flatten().filter_map(|it| it.ensemble_id.as_ref());
     match ids.clone().find(|other| *other != id) {
-        Some(other) => {
-            Err(other_ensemble(&format!("its id is {id}, and that of the servers is {other}")))
-        }
+        Some(other) => Err(PlanError::OtherEnsemble(format!(
+            "its id is {id}, and that of the servers is {other}"
+        ))),
         None => Ok(ids.count() > 0),
     }
 }

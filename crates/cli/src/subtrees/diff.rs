@@ -1,7 +1,7 @@
 //! `rookeeper diff`.
 
 use command::{CommandError, CommandResult, eprint_line};
-use ops::subtree::{Counters, SubtreeReader, stream_differences};
+use ops::subtree::{Counters, Difference, SubtreeReader, stream_differences};
 use rookeeper_client::{AddressError, Client};
 use serde_json::{Value, json};
 
@@ -74,17 +74,17 @@ fn parse_servers(text: &str) -> Result<String, AddressError> {
     Client::connect(text).servers().map(|_| text.to_owned())
 }
 
-fn difference_row(path: &str, how: &str, [one, other]: [u32; 2]) -> (String, Value) {
+fn difference_row(path: &str, how: Difference, [one, other]: [u32; 2]) -> (String, Value) {
     let shown = if path.is_empty() { "." } else { path };
-    let mut value = json!({ "path": path, "is": how });
+    let mut value = json!({ "path": path, "is": how.name() });
     let row = match how {
-        "left" => format!("< {shown}"),
-        "right" => format!("> {shown}"),
-        "counter" => {
+        Difference::OnlyLeft => format!("< {shown}"),
+        Difference::OnlyRight => format!("> {shown}"),
+        Difference::Counter => {
             value["counters"] = json!([one, other]);
             format!("! {shown} (counter {one} and {other})")
         }
-        _ => format!("! {shown}"),
+        Difference::Content => format!("! {shown}"),
     };
     (row, value)
 }

@@ -2,6 +2,7 @@
 //! tab's credentials as it does for a restore, and what comes from files passes through
 //! `visibility`.
 
+use command::CommandError;
 use inspect::history::{Clients, Depth, Listing, Moment, Selection, Server, Source, write_hunks};
 use ops::Login;
 use ops::undo::{Action, Chroot, Past, Plan, Row, Scope, UndoOptions};
@@ -101,7 +102,7 @@ impl Api {
             return Err(ApiError::invalid("missingOnly excludes prune"));
         }
 
-        let plan = Plan::new(client, past, options).await?;
+        let plan = Plan::new(client, past, options).await.map_err(CommandError::from)?;
         let (mut reply, plan) = super::compute::on_thread(move || (describe(&plan), plan)).await?;
         if arguments.has("fingerprint") && reply["fingerprint"] == arguments.text("fingerprint")? {
             plan.apply(client).await?;

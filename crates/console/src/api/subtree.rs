@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use ops::subtree::{self, Counters, Skipped, WriteOptions, Znodes, export};
+use ops::subtree::{self, Counters, Difference, Skipped, WriteOptions, Znodes, export};
 use rookeeper_client::{Client, validate_path};
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
@@ -262,7 +262,7 @@ pub(super) async fn preview_import(
     let file = parse_file(arguments, limits)?;
     let (existing, skipped) = read_target(client, path, limits).await?;
     let mut differences = subtree::differences(&existing, &file, false);
-    differences.retain(|(_, how)| *how != "left");
+    differences.retain(|(_, how)| *how != Difference::OnlyLeft);
     let mut reply = describe_differences(&differences, file.len(), skipped);
     reply["existing"] = file.paths().filter_map(|below| existing.get(below)).count().into();
     reply["fingerprint"] = fingerprint(path, &existing).into();
@@ -277,8 +277,9 @@ pub(super) async fn compare(client: &Client, arguments: &Arguments, limits: &Lim
     Ok(describe_differences(&differences, right.len(), skipped.count + right_skipped.count))
 }
 
-fn describe_differences(all: &[(&str, &str)], znodes: usize, skipped: usize) -> Value {
+fn describe_differences(all: &[(&str, Difference)], znodes: usize, skipped: usize) -> Value {
     let first = all.iter().take(DIFFERENCES_MAX);
-    let first: Vec<_> = first.map(|(path, how)| json!({ "path": path, "is": how })).collect();
+    let first: Vec<_> =
+        first.map(|(path, how)| json!({ "path": path, "is": how.name() })).collect();
     json!({ "differences": first, "total": all.len(), "znodes": znodes, "skipped": skipped })
 }

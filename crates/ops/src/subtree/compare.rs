@@ -7,30 +7,54 @@ use command::CommandResult;
 use super::read::{Skipped, SubtreeReader};
 use super::{NodeCopy, Znodes};
 
-/// Returns `left` or `right` if only that side has the znode, `other` if the data or the ACL
-/// differs, and otherwise `counter`. An unspecified ACL equals any.
-fn compare(sides: [Option<&NodeCopy>; 2], compares_counters: bool) -> Option<&'static str> {
+/// How two subtrees differ at one path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Difference {
+    /// Only the left side has the znode.
+    OnlyLeft,
+    /// Only the right side has the znode.
+    OnlyRight,
+    /// The data or the ACL differs.
+    Content,
+    /// Only the sequence counter differs.
+    Counter,
+}
+
+impl Difference {
+    /// The name in JSON.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Difference::OnlyLeft => "left",
+            Difference::OnlyRight => "right",
+            Difference::Content => "other",
+            Difference::Counter => "counter",
+        }
+    }
+}
+
+/// An unspecified ACL equals any.
+fn compare(sides: [Option<&NodeCopy>; 2], compares_counters: bool) -> Option<Difference> {
     let is_equal = |one: &NodeCopy, other: &NodeCopy| {
         one.data == other.data && (one.acl == other.acl || one.acl.is_none() || other.acl.is_none())
     };
     match sides {
-        [Some(one), Some(other)] if !is_equal(one, other) => Some("other"),
+        [Some(one), Some(other)] if !is_equal(one, other) => Some(Difference::Content),
         [Some(one), Some(other)] => {
-            (compares_counters && one.counter != other.counter).then_some("counter")
+            (compares_counters && one.counter != other.counter).then_some(Difference::Counter)
         }
-        [Some(_), None] => Some("left"),
-        [None, _] => Some("right"),
+        [Some(_), None] => Some(Difference::OnlyLeft),
+        [None, _] => Some(Difference::OnlyRight),
     }
 }
 
-/// Returns the relative paths at which two subtrees differ, each with `left`, `right`, `other` or
-/// `counter`.
+/// Returns the relative paths at which two subtrees differ, and how.
 #[must_use]
 pub fn differences<'a>(
     left: &'a Znodes,
     right: &'a Znodes,
     compares_counters: bool,
-) -> Vec<(&'a str, &'static str)> {
+) -> Vec<(&'a str, Difference)> {
     let all: BTreeSet<&str> = left.paths().chain(right.paths()).collect();
     let how = |path| compare([left.get(path), right.get(path)], compares_counters);
     all.into_iter().filter_map(|path| Some((path, how(path)?))).collect()
@@ -41,7 +65,7 @@ pub fn differences<'a>(
 pub async fn stream_differences(
     [mut left, mut right]: [SubtreeReader; 2],
     compares_counters: bool,
-    mut report: impl FnMut(&str, &'static str, [u32; 2]),
+    mut report: impl FnMut(&str, Difference, [u32; 2]),
 ) -> CommandResult<[Skipped; 2]> {
     let mut next = [left.next().await?, right.next().await?];
     while let Some(path) = next.iter().flatten().map(|(path, _)| path).min().cloned() {

@@ -16,7 +16,7 @@ mod write;
 mod znode;
 mod znodes;
 
-pub use compare::{differences, stream_differences};
+pub use compare::{Difference, differences, stream_differences};
 pub use counters::{Counters, lacks_counters};
 pub use delete::{delete_all, delete_subtree};
 pub use moving::{

@@ -17,7 +17,7 @@ mod plan;
 mod present;
 mod write;
 
-pub use origin::{is_other_ensemble, other_ensemble};
+pub use origin::PlanError;
 pub use past::{Chroot, DeletedBy, Past, Scope};
 pub use plan::{Action, Plan, Row, UndoOptions};
 pub use present::topmost_missing;

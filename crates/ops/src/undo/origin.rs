@@ -11,18 +11,30 @@ use super::present::Present;
 use super::{Past, UndoOptions};
 use crate::PathContext;
 
-const OTHER_ENSEMBLE: &str = "the history belongs to another ensemble";
-
-/// The error for this evidence.
-#[must_use]
-pub fn other_ensemble(evidence: &str) -> CommandError {
-    CommandError::new(format!("{OTHER_ENSEMBLE}: {evidence}"))
+/// Why there is no plan.
+#[derive(Debug)]
+pub enum PlanError {
+    /// The history belongs to another ensemble, by this evidence.
+    OtherEnsemble(String),
+    /// Any other cause.
+    Failed(CommandError),
 }
 
-/// True for an error of [`other_ensemble`].
-#[must_use]
-pub fn is_other_ensemble(error: &CommandError) -> bool {
-    error.text.starts_with(OTHER_ENSEMBLE)
+impl From<CommandError> for PlanError {
+    fn from(error: CommandError) -> PlanError {
+        PlanError::Failed(error)
+    }
+}
+
+impl From<PlanError> for CommandError {
+    fn from(error: PlanError) -> CommandError {
+        match error {
+            PlanError::OtherEnsemble(evidence) => {
+                CommandError::new(format!("the history belongs to another ensemble: {evidence}"))
+            }
+            PlanError::Failed(error) => error,
+        }
+    }
 }
 
 impl Past {

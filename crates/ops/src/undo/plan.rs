@@ -17,7 +17,7 @@ use super::missing::spare_parents;
 use super::past::PastZnodes;
 use super::present::{Current, Present, Versions};
 use super::write::{AclWrite, Capacity, Kind, Write};
-use super::{Past, ancestors, is_within, other_ensemble, parent_of};
+use super::{Past, PlanError, ancestors, is_within, parent_of};
 use crate::subtree::counters::{Raise, choose_jumps, interim_child, sequence_number};
 
 /// The room that a multi leaves for the headers of its request and transaction.
@@ -118,13 +118,17 @@ pub struct Plan {
 
 impl Plan {
     /// Reads the subtree and plans its return to `past`. It changes no znode.
-    pub async fn new(client: &Client, mut past: Past, options: UndoOptions) -> CommandResult<Plan> {
+    pub async fn new(
+        client: &Client,
+        mut past: Past,
+        options: UndoOptions,
+    ) -> Result<Plan, PlanError> {
         let before = past.catch_up(client).await?;
         let mut present = Present::read(client, &past, options.keeps_values).await?;
         if let Some(evidence) = past.contradicts(&present, before, &options)
             && !options.allows_other_ensemble
         {
-            return Err(other_ensemble(&evidence));
+            return Err(PlanError::OtherEnsemble(evidence));
         }
 
         // The plan can use this memory.
