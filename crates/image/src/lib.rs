@@ -17,7 +17,8 @@ mod run;
 mod tasks;
 mod zoo_cfg;
 
-pub use run::{Arguments, restart_with_server_flags, run};
+pub use founding::Members;
+pub use run::{Arguments, read_committed_members, restart_with_server_flags, run};
 
 /// An error is the message for the container's log. It never has a password.
 type Result<T = ()> = std::result::Result<T, String>;

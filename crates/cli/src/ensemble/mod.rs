@@ -4,6 +4,7 @@ pub mod certs;
 mod cluster;
 mod four_letter;
 pub mod limits;
+mod read_members;
 mod sessions;
 mod status;
 
@@ -17,4 +18,5 @@ crate::common::family! {
     #[command(subcommand)] Cluster(cluster::Cluster),
     #[command(name = "4lw")] FourLetterWord(four_letter::FourLetterWord),
     Certs(certs::Arguments),
+    #[command(hide = true)] ReadMembers(read_members::Arguments),
 }

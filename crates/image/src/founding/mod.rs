@@ -99,8 +99,10 @@ impl Volume {
 
 /// The committed configuration of a running ensemble.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Members {
+pub struct Members {
+    /// The `server.N` lines, each with its newline.
     pub lines: String,
+    /// The version, in hexadecimal.
     pub version: String,
 }
 

@@ -18,6 +18,7 @@ use std::process::{Command, ExitCode};
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
+pub use self::chart::read_committed_members;
 pub use self::server_flags::restart_with_server_flags;
 use self::system::System;
 use crate::plan::Environment;

@@ -10,6 +10,7 @@ mod applications;
 mod backup;
 mod bench;
 mod certs;
+mod chart_members;
 mod cleanup_undo;
 mod common_options;
 mod connection;

@@ -1,6 +1,6 @@
 //! Client commands as the super user, with the ensemble's addresses and certificates.
 
-use std::io::{self, Write};
+use std::io;
 use std::process::Command;
 
 use super::pod::{self, at};
@@ -43,34 +43,35 @@ pub(super) fn read_members_from(
     release: &Release,
     hosts: &[String],
 ) -> Result<Members> {
-    let ask = |arguments: [&str; 2], input| {
-        at(
-            "cannot read the members",
-            capture(command_on(system, hosts.to_vec())?.args(arguments), input),
-        )
-    };
-
-    // Unlike the shell, `stat` fails at once if no server accepts it.
-    ask(["stat", "/zookeeper/config"], "")?;
-    let reply = ask(["shell", "--stop-on-error"], "sync /\nconfig\n")?;
-
-    let lines = volume::server_lines(&reply);
-    match reply.lines().find_map(|line| line.strip_prefix("version=")) {
-        // An outdated DNS record can lead to a pod of another release.
-        Some(version) if !lines.is_empty() && !release.is_stranger_to(&lines) => {
-            Ok(Members { lines, version: version.into() })
-        }
-        _ => Err("the server that answered belongs to another ensemble".into()),
-    }
+    // An outdated DNS record can lead to a pod of another release.
+    read_committed_members(&mut command_on(system, hosts.to_vec())?)?
+        .filter(|members| !release.is_stranger_to(&members.lines))
+        .ok_or_else(|| "the server that answered belongs to another ensemble".into())
 }
 
-pub(super) fn capture(command: &mut Command, input: &str) -> io::Result<String> {
-    let (reader, mut writer) = io::pipe()?;
-    writer.write_all(input.as_bytes())?;
-    drop(writer);
-    let output = command.stdin(reader).output()?;
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    if output.status.success() { Ok(text) } else { Err(io::Error::other(text.trim())) }
+/// Reads `/zookeeper/config` after a sync, with a `rookeeper` that is set up to connect. Returns
+/// `None` if the server is standalone.
+///
+/// # Errors
+/// At once if no server accepts the connection, and after the timeout if there is no quorum.
+pub fn read_committed_members(rookeeper: &mut Command) -> Result<Option<Members>> {
+    let data = capture(rookeeper.arg("read-members"));
+    let data = at("cannot read the members", data)?;
+
+    let lines = volume::server_lines(&data);
+    let version = data.lines().find_map(|line| line.strip_prefix("version="));
+    Ok(version.filter(|_| !lines.is_empty()).map(|it| Members { lines, version: it.into() }))
+}
+
+/// Returns the result of a command, which is its stdout. The error has both streams.
+pub(super) fn capture(command: &mut Command) -> io::Result<String> {
+    let output = command.output()?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+
+    let streams = [output.stdout, output.stderr].concat();
+    Err(io::Error::other(String::from_utf8_lossy(&streams).trim()))
 }
 
 pub(super) fn succeed(command: &mut Command) -> Result {

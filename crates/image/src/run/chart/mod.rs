@@ -16,6 +16,7 @@ use std::process::ExitCode;
 
 use clap::ValueEnum;
 
+pub use self::admin::read_committed_members;
 use super::system::System;
 use super::{exec, log, lossy, parse_number};
 use crate::Result;

@@ -30,7 +30,7 @@ pub(super) fn is_asking() -> bool {
 }
 
 fn read_shrinks(system: &System<'_>, hosts: &[String]) -> Result<BTreeSet<u8>> {
-    let children = capture(command_on(system, hosts.to_vec())?.args(["ls", "/zookeeper"]), "");
+    let children = capture(command_on(system, hosts.to_vec())?.args(["ls", "/zookeeper"]));
     Ok(parse_shrinks(&at("cannot list /zookeeper", children)?))
 }
 
@@ -46,7 +46,7 @@ pub(super) fn update_shrinks(
     let ended = known.iter().copied().filter(|it| Some(*it) != begins && is_over(*it));
     for (verb, target) in created.into_iter().chain(ended.map(|it| ("delete", it))) {
         let path = format!("/zookeeper/{SHRINK_PREFIX}{target}");
-        at(&path, capture(command_on(system, hosts.to_vec())?.args([verb, &path]), ""))?;
+        at(&path, capture(command_on(system, hosts.to_vec())?.args([verb, &path])))?;
     }
     Ok(())
 }
