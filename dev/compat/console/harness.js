@@ -12,7 +12,7 @@ const children = [];
 
 /** The `rookeeper` command line for some servers. It stands for another user of the ensemble. */
 function commandLine(servers) {
-  const env = { ...process.env, ROOKEEPER_SERVER: servers };
+  const env = { PATH: process.env.PATH, ROOKEEPER_SERVER: servers };
   const run = (args, input = "") =>
     execFileSync(process.env.ROOKEEPER_BIN, args, { env, input, timeout: DEADLINE_MS, stdio: "pipe" });
   function start(...args) {

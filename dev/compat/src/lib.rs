@@ -34,6 +34,7 @@ pub use harness::failures::Failures;
 pub use harness::foreign_client::{self, ForeignClient};
 pub use harness::kdc::{self, Kdc};
 pub use harness::kind::{self, JAVA, Kind, Release, class_path, java, ours};
+pub use harness::runner::{Outcome, Runner};
 pub use harness::server::{self, Server, Settings, StartFailure};
 pub use harness::status::{Status, four_letter_word};
 pub use harness::wait::{assert_soon, retry, wait_for, wait_until};

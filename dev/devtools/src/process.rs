@@ -2,9 +2,9 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -87,6 +87,60 @@ pub fn run_quiet(command: &mut Command, deadline: Duration) -> Result<()> {
         bail!("{} ended with {status}:\n{output}", name(command));
     }
     Ok(())
+}
+
+/// Like [`Command::output`] with a deadline, for the streams that `command` pipes.
+///
+/// Unlike [`run`], this leaves alone a daemon that the command has started. After `deadline`, it
+/// kills the process and its descendants, and returns an error with the output so far.
+pub fn output(command: &mut Command, deadline: Duration) -> Result<Output> {
+    let end = Instant::now() + deadline;
+    let left = || end.saturating_duration_since(Instant::now());
+    let mut child =
+        command.spawn().with_context(|| format!("failed to start {}", name(command)))?;
+    drop(child.stdin.take());
+
+    // Nothing is sent. The channel disconnects once both streams have ended.
+    let (open, closed) = mpsc::channel();
+    let streams = [collect(child.stdout.take(), open.clone()), collect(child.stderr.take(), open)];
+    let pid = Pid::from_child(&child);
+    let in_time = closed.recv_timeout(left()) == Err(mpsc::RecvTimeoutError::Disconnected)
+        && exits_within(pid, left());
+    if !in_time {
+        kill_tree(pid);
+    }
+
+    let status = child.wait()?;
+    let [stdout, stderr] = streams
+        .map(|bytes| std::mem::take(&mut *bytes.lock().unwrap_or_else(PoisonError::into_inner)));
+    ensure!(
+        in_time,
+        "{} timed out after {} s and was killed\nstdout:\n{}\nstderr:\n{}",
+        name(command),
+        deadline.as_secs(),
+        String::from_utf8_lossy(&stdout),
+        String::from_utf8_lossy(&stderr)
+    );
+    Ok(Output { status, stdout, stderr })
+}
+
+/// Reads `source` into the returned buffer on another thread, and drops `open` at its end.
+fn collect(
+    source: Option<impl Read + Send + 'static>,
+    open: mpsc::Sender<()>,
+) -> Arc<Mutex<Vec<u8>>> {
+    let bytes = Arc::new(Mutex::new(Vec::new()));
+    let Some(mut source) = source else { return bytes };
+
+    let shared = Arc::clone(&bytes);
+    thread::spawn(move || {
+        let mut chunk = [0; 8192];
+        while let Ok(n @ 1..) = source.read(&mut chunk) {
+            shared.lock().unwrap_or_else(PoisonError::into_inner).extend_from_slice(&chunk[..n]);
+        }
+        drop(open);
+    });
+    bytes
 }
 
 /// A command that runs in the background. Dropping it kills the process.
@@ -304,5 +358,15 @@ mod tests {
         let error =
             run_quiet(&mut shell("echo out; echo err >&2; exit 3"), AMPLE).unwrap_err().to_string();
         assert!(error.contains("out\nerr\n"), "{error}");
+    }
+
+    #[test]
+    fn output_ends_at_its_deadline() {
+        let mut sleep = Command::new("sleep");
+        sleep.arg("600").stdout(Stdio::piped());
+
+        let error = output(&mut sleep, Duration::from_millis(10)).unwrap_err();
+
+        assert!(error.to_string().starts_with("sleep 600 timed out"), "{error}");
     }
 }

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
-use std::process::Command;
 
+use crate::harness::runner::Runner;
 use crate::harness::workspace;
 use anyhow::{Context, Result, ensure};
 
@@ -17,9 +17,9 @@ fn paths() -> [String; 2] {
 
 /// strace, without arguments.
 #[must_use]
-pub fn command() -> Command {
+pub fn command() -> Runner {
     let [strace, libraries] = paths();
-    let mut command = Command::new(strace);
+    let mut command = Runner::new(strace);
     command.env("LD_LIBRARY_PATH", libraries);
     command
 }

@@ -4,12 +4,12 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::kind::Kind;
+use crate::harness::runner::{Outcome, Runner};
 use crate::harness::server::{Server, Settings};
 use crate::harness::{ports, workspace};
 
@@ -57,11 +57,10 @@ impl Workspace {
     }
 
     /// A bash script that stops at the first failure.
-    pub fn command(&self, script: &str) -> Command {
+    pub fn command(&self, script: &str) -> Runner {
         let folder = self.folder.path();
-        let mut bash = Command::new("bash");
-        bash.args(["-e", "-o", "pipefail", "-c", script]).current_dir(folder).stdin(Stdio::null());
-        bash.env_clear()
+        let mut bash = Runner::script(script);
+        bash.current_dir(folder)
             .env("PATH", format!("{}:{}", folder.display(), std::env::var("PATH").unwrap()))
             .env("ROOKEEPER", folder.join("rookeeper"))
             .env("SCRIPTS", workspace::root().join("bin"))
@@ -72,12 +71,8 @@ impl Workspace {
 
     /// Runs a script and checks its exit code.
     #[track_caller]
-    pub fn run(&self, script: &str, exit_code: i32) -> Output {
-        let output = self.command(script).output().unwrap();
-        let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-        let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
-        assert_eq!(output.status.code(), Some(exit_code), "{script}\n{stdout}\n{stderr}");
-        Output { stdout, stderr }
+    pub fn run(&self, script: &str, exit_code: i32) -> Outcome {
+        self.command(script).run().expect_exit(exit_code)
     }
 
     /// Runs a script that must succeed, and returns its stdout.
@@ -95,15 +90,6 @@ impl Workspace {
     /// Checks the exit code of a script, and that its stderr contains `message`.
     #[track_caller]
     pub fn expect(&self, script: &str, exit_code: i32, message: &str) {
-        let stderr = self.run(script, exit_code).stderr;
-        assert!(stderr.contains(message), "{script}: no {message:?} in\n{stderr}");
+        self.run(script, exit_code).expect_stderr(message);
     }
-}
-
-/// What a script has printed.
-pub struct Output {
-    /// Standard output.
-    pub stdout: String,
-    /// Standard error.
-    pub stderr: String,
 }

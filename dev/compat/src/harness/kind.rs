@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::harness::runner::Runner;
 use crate::harness::{class_archive, workspace};
 
 /// Turns off a JVM's optimizing compiler, which does not pay off in a test.
@@ -106,16 +107,16 @@ impl Kind {
     }
 
     /// The command that starts a server on the configuration file `config`.
-    pub(crate) fn command(&self, config: &Path, properties: &[String], jvm: &[String]) -> Command {
+    pub(crate) fn command(&self, config: &Path, properties: &[String], jvm: &[String]) -> Runner {
         let properties = properties.iter().map(|property| format!("-D{property}"));
         let mut command;
         match self {
             Self::Rookeeper(binary) => {
-                command = Command::new(binary);
+                command = Runner::new(binary);
                 command.arg("server").args(properties).arg(config);
             }
             Self::Java(release) => {
-                command = Command::new("java");
+                command = Runner::new("java");
                 command.envs([LOCALE]);
                 command.args(["-cp", &release.class_path()]).args(properties).args(jvm);
                 if jvm.iter().any(|flag| flag == SHORT_RUN) {
@@ -123,9 +124,6 @@ impl Kind {
                 }
                 command.arg("org.apache.zookeeper.server.quorum.QuorumPeerMain").arg(config);
             }
-        }
-        for flags in ["JVMFLAGS", "SERVER_JVMFLAGS", "CLASSPATH"] {
-            command.env_remove(flags);
         }
         command
     }

@@ -2,7 +2,9 @@
 
 pub use devtools::{process, workspace};
 
+pub mod child_process;
 pub mod failures;
+pub mod runner;
 pub mod wait;
 
 // Servers.
@@ -23,7 +25,6 @@ pub mod http;
 
 // Clients in other processes.
 pub mod browser;
-pub mod child_process;
 pub mod command_line;
 pub mod curator_load;
 pub mod endpoint;

@@ -1,17 +1,20 @@
 //! Starts, kills and restarts a Rookeeper or Apache ZooKeeper server process.
 
+use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ExitStatus, Stdio};
+use std::process::{Child, ExitStatus};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use devtools::conditions::Conditions;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use tempfile::TempDir;
 
 use crate::harness::kind::{Kind, Release, SHORT_RUN, class_path};
+use crate::harness::runner::{Outcome, Runner};
 use crate::harness::status::{Status, WORD_DEADLINE, four_letter_word, send_word};
 use crate::harness::usage::Usage;
 use crate::harness::wait::{wait_for, wait_until};
@@ -170,9 +173,24 @@ pub struct Server {
     settings: Settings,
     port: u16,
     child: Child,
+    /// The folder of a [temporary](Server::temporary) server.
+    own_folder: Option<TempDir>,
 }
 
 impl Server {
+    /// Starts a server in a new folder, which is deleted with it. `settings` gets that folder.
+    pub fn temporary(kind: Kind, settings: impl FnOnce(&Path) -> Settings) -> Result<Self> {
+        let folder = tempfile::tempdir()?;
+        let mut server = Self::start(kind, &settings(folder.path()))?;
+        server.own_folder = Some(folder);
+        Ok(server)
+    }
+
+    /// Starts a [temporary](Server::temporary) server with the [usual settings](Settings::new).
+    pub fn plain(kind: Kind) -> Result<Self> {
+        Self::temporary(kind, |folder| Settings::new(folder))
+    }
+
     /// Starts a server and waits until it serves and owns its client port.
     pub fn start(kind: Kind, settings: &Settings) -> Result<Self> {
         fs::create_dir_all(&settings.folder)?;
@@ -214,7 +232,7 @@ impl Server {
     /// Like [`Server::respawn`], with changed settings.
     pub fn respawn_with(&mut self, change: impl FnOnce(Settings) -> Settings) -> Result<()> {
         self.kill9()?;
-        *self = Self::launch(&self.kind, &change(self.settings.clone()), self.port)?;
+        self.replace(Self::launch(&self.kind, &change(self.settings.clone()), self.port)?);
         Ok(())
     }
 
@@ -247,7 +265,7 @@ impl Server {
     pub fn restart(&mut self) -> Result<()> {
         self.kill9()?;
         // Replace `self` only on success, so that a failed start leaves a usable handle.
-        *self = Self::start_on(&self.kind, &self.settings, self.port)?;
+        self.replace(Self::start_on(&self.kind, &self.settings, self.port)?);
         Ok(())
     }
 
@@ -339,6 +357,24 @@ impl Server {
         &self.kind
     }
 
+    /// The folder of `zoo.cfg` and the log.
+    pub fn folder(&self) -> &Path {
+        &self.settings.folder
+    }
+
+    /// `rookeeper ARGUMENTS`, with this server in `ROOKEEPER_SERVER`.
+    pub fn command(&self, arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Runner {
+        let mut runner = Runner::rookeeper();
+        runner.args(arguments).env("ROOKEEPER_SERVER", self.addr().to_string());
+        runner
+    }
+
+    /// Runs a [command](Server::command) to its end.
+    #[track_caller]
+    pub fn run(&self, arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Outcome {
+        self.command(arguments).run()
+    }
+
     /// `dataDir`.
     pub fn data_dir(&self) -> &Path {
         &self.settings.data_dir
@@ -406,6 +442,12 @@ impl Server {
         Ok(StartFailure { code: status.code(), log: server.log() })
     }
 
+    /// Continues as `next`, which inherits the folder.
+    fn replace(&mut self, mut next: Self) {
+        next.own_folder = self.own_folder.take();
+        *self = next;
+    }
+
     fn start_on(kind: &Kind, settings: &Settings, port: u16) -> Result<Self> {
         let mut server = Self::launch(kind, settings, port)?;
         server.wait_until_serving(PROBE)?;
@@ -417,7 +459,7 @@ impl Server {
         let log = File::options().create(true).append(true).open(log_path(settings))?;
         let mut command = kind.command(&config, &settings.properties, &settings.jvm);
         if let Some((wrapper, args)) = settings.wrapper.split_first() {
-            let mut wrapped = std::process::Command::new(wrapper);
+            let mut wrapped = Runner::new(wrapper);
             wrapped.args(args).arg(command.get_program()).args(command.get_args());
             wrapped.envs(command.get_envs().filter_map(|(name, value)| Some((name, value?))));
             command = wrapped;
@@ -425,9 +467,9 @@ impl Server {
         command
             .envs(settings.env.iter().map(|(key, value)| (key, value)))
             .current_dir(&settings.folder);
-        command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
+        command.stdout(log.try_clone()?).stderr(log);
         let child = command.spawn().with_context(|| format!("failed to start {kind}"))?;
-        Ok(Self { kind: kind.clone(), settings: settings.clone(), port, child })
+        Ok(Self { kind: kind.clone(), settings: settings.clone(), port, child, own_folder: None })
     }
 
     /// Waits until the server serves, and returns the time of the first reply that showed it.
@@ -503,9 +545,7 @@ mod tests {
 
     #[test]
     fn a_server_survives_its_restarts() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut server =
-            Server::start(Kind::Java(Release::V3_9), &Settings::new(folder.path())).unwrap();
+        let mut server = Server::plain(Kind::Java(Release::V3_9)).unwrap();
         assert_eq!(server.four_letter("ruok").unwrap(), "imok");
         let first = server.pid();
         server.kill9().unwrap();
@@ -515,6 +555,11 @@ mod tests {
         assert!(server.four_letter("srvr").unwrap().contains("Zookeeper version: 3.8."));
         // The JVM exits with 128 + SIGTERM.
         assert_eq!(server.terminate().unwrap().code(), Some(143));
+
+        let folder = server.folder().to_owned();
+        assert!(folder.exists());
+        drop(server);
+        assert!(!folder.exists());
     }
 
     #[test]

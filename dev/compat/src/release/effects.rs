@@ -5,7 +5,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use anyhow::{Context, Result, ensure};
 use wire::ErrorCode;
@@ -14,6 +14,7 @@ use super::{
     Expected, FOLDER, SESSION_TIMEOUT_MS, copy_dir, file_names, open, settings, single_member, tree,
 };
 use crate::harness::client::Session;
+use crate::harness::runner::Runner;
 use crate::{Kind, Server, Settings, ports};
 
 /// The fixture with `limits.conf` and `rookeeper.limits`, whose rule denies [`DENIED_USER`].
@@ -115,7 +116,7 @@ fn check_secure_port(binary: &Path, release: &Path) -> Result<()> {
     let member = Settings { port: Some(first), keeps_config: true, ..Settings::new(folder.path()) };
     let _server = Server::start(Kind::Rookeeper(binary.into()), &member)?;
 
-    let mut get = Command::new(binary);
+    let mut get = Runner::new(binary);
     get.args(["get", "/zookeeper/config", "--server", &format!("127.0.0.1:{}", first + 3)]);
     get.args(["--trust-store", "certs/ca.pem", "--key-store", "certs/client-app.pem"]);
     let output = get.current_dir(folder.path()).output()?;
@@ -132,5 +133,5 @@ pub fn create_certificates(binary: &Path, folder: &Path) -> Result<()> {
 }
 
 fn run(binary: &Path, words: &str, last: impl AsRef<std::ffi::OsStr>) -> Result<Output> {
-    Ok(Command::new(binary).args(words.split(' ')).arg(last).output()?)
+    Ok(Runner::new(binary).args(words.split(' ')).arg(last).output()?)
 }

@@ -7,13 +7,13 @@ pub mod tree;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::ensemble::Ensemble;
 use crate::harness::client::Session;
+use crate::harness::runner::Runner;
 use crate::{Kind, Server, Settings, ports};
 pub use records::Records;
 use tree::Tree;
@@ -112,7 +112,7 @@ pub fn dynamic_ensemble() -> Result<Ensemble> {
 
 /// Restores `archive` with `binary`, as a fixture in `folder` for [`open`].
 pub fn restore(binary: &Path, archive: &Path, folder: &Path) -> Result<()> {
-    let mut command = Command::new(binary);
+    let mut command = Runner::new(binary);
     let output =
         command.args(["restore", "--data-dir"]).arg(folder.join("data")).arg(archive).output()?;
     ensure!(output.status.success(), "restore failed: {}", String::from_utf8_lossy(&output.stderr));

@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::Server;
+use crate::harness::runner::Runner;
 
 /// The `records.json` of a fixture: what the release itself read from the directory.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -38,12 +38,12 @@ impl Records {
     /// Reads the ensemble id and the changes of one znode from a member's files, with `binary`.
     pub fn collect(binary: &Path, server: &Server) -> Result<Self> {
         let config = server.settings().folder.join("zoo.cfg");
-        let report = Command::new(binary).arg("doctor").arg(&config).output()?.stdout;
+        let report = Runner::new(binary).arg("doctor").arg(&config).output()?.stdout;
         let report = String::from_utf8_lossy(&report);
         let id = report.lines().find_map(|line| line.strip_prefix("  ensemble id "));
         let ensemble_id = id.with_context(|| format!("no ensemble id in {report}"))?.to_owned();
         // The exit code is 1, because the history has a gap before the leader's snapshot.
-        let output = Command::new(binary)
+        let output = Runner::new(binary)
             .args(["history", "/log/multi", "--json", "--config"])
             .arg(&config)
             .output()?;

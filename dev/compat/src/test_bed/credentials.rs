@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -11,8 +10,8 @@ use rookeeper_client::{ClientBuilder, Sasl, Tls};
 use tempfile::TempDir;
 
 use crate::harness::process::run_quiet;
+use crate::harness::runner::Runner;
 use crate::harness::server::Settings;
-use crate::harness::workspace;
 
 /// The client's name, in its certificate and in SASL.
 const USER: &str = "app";
@@ -49,7 +48,7 @@ impl Credentials {
         };
 
         if credentials.has_tls {
-            let mut certs = Command::new(workspace::binary());
+            let mut certs = Runner::rookeeper();
             certs.args(["certs", "--member", "127.0.0.1,localhost", "--client", USER, "--dir"]);
             run_quiet(certs.arg(credentials.folder.path()), CERTS_DEADLINE)?;
         }
