@@ -31,11 +31,8 @@ pub async fn sessions_on(bed: &TestBed) -> Result<Sessions> {
 
 /// Starts a standalone server without TLS and SASL, for a test that counts its requests, kills it,
 /// or takes over a session. The run's other conditions apply.
-pub fn start() -> Result<(tempfile::TempDir, Server)> {
-    let folder = tempfile::tempdir()?;
-    let settings = settings(folder.path()).under(Conditions::current());
-    let server = Server::start(Kind::under_test(), &settings)?;
-    Ok((folder, server))
+pub fn start() -> Result<Server> {
+    Server::temporary(Kind::under_test(), |folder| settings(folder).under(Conditions::current()))
 }
 
 /// Connects to `server`.

@@ -1,11 +1,10 @@
 //! The recipe subcommands of the command line.
 
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::{ChildProcess, Server, retry, wait_until, workspace};
+use compat::{ChildProcess, Runner, Server, retry, wait_until, workspace};
 use rookeeper_recipes::{LeaderSelector, Queue, ServiceInstance, ServiceType, Services};
 use rustix::process::Signal;
 
@@ -13,9 +12,7 @@ use crate::{block_on, eventually, expect, sessions, start};
 
 /// Starts `rookeeper` with `arguments` against `server`.
 pub fn spawn(server: &Server, arguments: &[&str]) -> Result<ChildProcess> {
-    let mut command = Command::new(workspace::binary());
-    command.args(arguments).env("ROOKEEPER_SERVER", server.addr().to_string());
-    ChildProcess::start(&mut command)
+    server.command(arguments).start()
 }
 
 /// Runs the command and returns its output and exit code.
@@ -64,7 +61,7 @@ fn config_version(server: &Server, application: &str) -> Result<String> {
 
 #[test]
 fn a_service_is_registered_while_its_command_runs() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let binary = workspace::binary().display().to_string();
     let register = ["service", "register", "orders", "10.0.0.5:80", "--id", "a", "--", &binary];
     let list = ["service", "list", "orders"];
@@ -76,7 +73,7 @@ fn a_service_is_registered_while_its_command_runs() -> Result<()> {
 
 #[test]
 fn several_locks_are_held_together() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let binary = workspace::binary().display().to_string();
     let both = ["lock", "/locks/left", "--and", "/locks/right", "--wait", "0", "--"];
     let one = ["lock", "/locks/right", "--wait", "0", "--", "echo", "alone"];
@@ -87,7 +84,7 @@ fn several_locks_are_held_together() -> Result<()> {
 
 #[test]
 fn a_member_is_listed_while_its_command_runs() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let binary = workspace::binary().display().to_string();
     let join = ["member", "join", "/cluster", "10.0.0.7", "--id", "b", "--", &binary];
     let list = ["member", "list", "/cluster"];
@@ -97,7 +94,7 @@ fn a_member_is_listed_while_its_command_runs() -> Result<()> {
 
 #[test]
 fn a_barrier_blocks_until_it_is_removed() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &["barrier", "set", "/gate"], "")?;
     let wait = ["barrier", "wait", "/gate", "--wait", "0"];
     expect("a barrier", &run(&server, &wait)?, &(String::new(), Some(124)))?;
@@ -108,15 +105,15 @@ fn a_barrier_blocks_until_it_is_removed() -> Result<()> {
 
 #[test]
 fn a_counter_is_incremented_and_read() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &["count", "/orders", "2"], "2")?;
     expect_output(&server, &["count", "/orders"], "2")
 }
 
 #[test]
 fn configuration_is_applied_and_versioned() -> Result<()> {
-    let (folder, server) = start()?;
-    let file = folder.path().join("orders.properties");
+    let server = start()?;
+    let file = server.folder().join("orders.properties");
     std::fs::write(&file, "pool.size=20\ntext=a\\nb\n")?;
     expect_output(&server, &["config", "set", "orders", "pool.size=1", "old=x"], "")?;
     let apply = ["config", "apply", "orders", &file.to_string_lossy(), "--prune"];
@@ -131,7 +128,7 @@ fn configuration_is_applied_and_versioned() -> Result<()> {
 
 #[test]
 fn a_queue_keeps_an_item_until_its_command_succeeds() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &["queue", "put", "/letters", "a", "b"], "")?;
     let fails = ["queue", "take", "/letters", "--", "sh", "-c", "cat; exit 3"];
     expect("a command that fails", &run(&server, &fails)?, &("a".to_owned(), Some(3)))?;
@@ -143,7 +140,7 @@ fn a_queue_keeps_an_item_until_its_command_succeeds() -> Result<()> {
 
 #[test]
 fn an_alias_is_resolved() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &["name", "bind", "shop/database", "10.0.0.1:5432"], "")?;
     expect_output(&server, &["name", "bind", "database", "--alias", "shop/database"], "")?;
     expect_output(&server, &["name", "resolve", "database"], "10.0.0.1:5432")
@@ -151,7 +148,7 @@ fn an_alias_is_resolved() -> Result<()> {
 
 #[test]
 fn service_watch_prints_changes() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut watcher = spawn(&server, &["service", "watch", "orders"])?;
     let program = spawn(&server, &["service", "register", "orders", "10.0.0.5:80", "--id", "a"])?;
     watcher.wait_for_line("+\t10.0.0.5:80\tUP\ta")?;
@@ -164,8 +161,8 @@ fn service_watch_prints_changes() -> Result<()> {
 
 #[test]
 fn config_watch_prints_changes() -> Result<()> {
-    let (folder, server) = start()?;
-    let kept = folder.path().join("kept").display().to_string();
+    let server = start()?;
+    let kept = server.folder().join("kept").display().to_string();
     let mut watcher = spawn(&server, &["config", "watch", "orders", "--keep", &kept])?;
     expect_output(&server, &["config", "set", "orders", "pool.size=7"], "")?;
     watcher.wait_for_line("pool.size=7").map(drop)
@@ -173,7 +170,7 @@ fn config_watch_prints_changes() -> Result<()> {
 
 #[test]
 fn name_watch_prints_changes() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut watcher = spawn(&server, &["name", "watch"])?;
     let bind = ["name", "bind", "shop/db", "10.0.0.1:5432", "--metadata", "role=primary"];
     expect_output(&server, &bind, "")?;
@@ -185,7 +182,7 @@ fn name_watch_prints_changes() -> Result<()> {
 
 #[test]
 fn member_watch_prints_changes() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut watcher = spawn(&server, &["member", "watch", "/cluster"])?;
     let member = spawn(&server, &["member", "join", "/cluster", "10.0.0.7", "--id", "b"])?;
     watcher.wait_for_line("+\tb\t10.0.0.7")?;
@@ -196,7 +193,7 @@ fn member_watch_prints_changes() -> Result<()> {
 
 #[test]
 fn job_watch_prints_changes() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut watcher = spawn(&server, &["job", "watch", "/jobs"])?;
     expect_output(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
     watcher.wait_for_line("book")?;
@@ -207,7 +204,7 @@ fn job_watch_prints_changes() -> Result<()> {
 /// Sequential instances with the same id are listed separately, and a status update applies to all.
 #[test]
 fn numbered_instances_may_have_one_id() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let services = Services::new(&sessions(&server).await?, "/services");
         let mut registrations = Vec::new();
@@ -249,7 +246,7 @@ fn a_semaphore_limits_its_holders() -> Result<()> {
 
 /// Two commands hold a lock with `options`; a third with `third_options` times out.
 fn check_two_holders(options: &[&str], third_options: &[&str]) -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let lock = ["lock", "/locks/shared", "--wait", "0"];
     let mut holders = Vec::new();
     for _ in 0..2 {
@@ -263,7 +260,7 @@ fn check_two_holders(options: &[&str], third_options: &[&str]) -> Result<()> {
 
 #[test]
 fn a_revocable_lock_is_released_on_request() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut holder = spawn(&server, &[&["lock", "/locks/a", "--revocable"], &HOLD[..]].concat())?;
     holder.wait_for_line("here")?;
     let (output, code) = run(&server, &["lock", "/locks/a", "--revoke"])?;
@@ -281,12 +278,12 @@ fn a_revocable_lock_is_released_on_request() -> Result<()> {
 /// Three concurrent scripts increment a number in a file.
 #[test]
 fn a_lock_serializes_scripts() -> Result<()> {
-    let (folder, server) = start()?;
-    let file = folder.path().join("number");
+    let server = start()?;
+    let file = server.folder().join("number");
     std::fs::write(&file, "0")?;
     let count = format!("n=$(cat {0}); echo $((n + 1)) > {0}", file.display());
     let once = format!("{} lock /locks/file -- sh -c '{count}'", workspace::binary().display());
-    let mut script = Command::new("sh");
+    let mut script = Runner::new("sh");
     script.args(["-c", &format!("for i in 1 2 3 4 5; do {once} || exit 1; done")]);
     script.env("ROOKEEPER_SERVER", server.addr().to_string());
     let scripts = [(); 3].map(|()| ChildProcess::start(&mut script));
@@ -300,7 +297,7 @@ fn a_lock_serializes_scripts() -> Result<()> {
 /// The command is terminated when the lock znode is deleted or `rookeeper lock` is killed.
 #[test]
 fn losing_a_lock_ends_the_command() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let sleep = |script| spawn(&server, &["lock", "/locks/a", "--", "sh", "-c", script]);
     let mut holder = sleep("echo here; sleep 1000; echo still here")?;
     holder.wait_for_line("here")?;
@@ -317,7 +314,7 @@ fn losing_a_lock_ends_the_command() -> Result<()> {
 /// If the server dies during a wait, the exit code is 125 (failure), not 124 (timeout).
 #[test]
 fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
-    let (_folder, mut server) = start()?;
+    let mut server = start()?;
     expect_output(&server, &["barrier", "set", "/closed"], "")?;
     let mut waiting = spawn(&server, &["barrier", "wait", "--wait", "4", "/closed"])?;
     // The server lists a session before the client knows of it, so wait for the client's watch.
@@ -333,8 +330,8 @@ fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
 /// Processes that a script started get the same grace period as the script.
 #[test]
 fn child_processes_get_the_grace_period() -> Result<()> {
-    let (folder, server) = start()?;
-    let saved = folder.path().join("saved");
+    let server = start()?;
+    let saved = server.folder().join("saved");
     let work = format!(
         "sh -c 'trap \"sleep 0.5; echo > {}; exit\" TERM; echo here; while :; do sleep 0.1; done'; true",
         saved.display()
@@ -350,13 +347,13 @@ fn child_processes_get_the_grace_period() -> Result<()> {
 /// On a terminal, the command's child processes are terminated with it.
 #[test]
 fn losing_a_lock_ends_child_processes_on_a_terminal() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     // A surviving process would keep the pipe open, and `finish` would wait for it.
     let lock = format!(
         "{} lock /locks/a -- sh -c 'echo here; sh -c \"sleep 1000; true\"; echo still here'",
         workspace::binary().display()
     );
-    let mut terminal = Command::new("script");
+    let mut terminal = Runner::new("script");
     terminal.args(["-qec", &lock, "/dev/null"]);
     let mut holder =
         ChildProcess::start(terminal.env("ROOKEEPER_SERVER", server.addr().to_string()))?;
@@ -368,7 +365,7 @@ fn losing_a_lock_ends_child_processes_on_a_terminal() -> Result<()> {
 /// Another worker may take the item once the claim is lost.
 #[test]
 fn losing_a_queue_item_ends_the_command() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &["queue", "put", "/parcels", "a"], "")?;
     let script = "echo fence $ROOKEEPER_FENCE; sleep 1000; echo still here";
     let mut worker = spawn(&server, &["queue", "take", "/parcels", "--", "sh", "-c", script])?;
@@ -381,7 +378,7 @@ fn losing_a_queue_item_ends_the_command() -> Result<()> {
 /// A new instance takes over the id, and keeps it when the old instance exits.
 #[test]
 fn a_new_instance_replaces_one_with_the_same_id() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let register = |address| spawn(&server, &["service", "register", "shop", address, "--id", "a"]);
     let list = ["service", "list", "shop"];
     let old = register("10.0.0.1:1")?;
@@ -396,7 +393,7 @@ fn a_new_instance_replaces_one_with_the_same_id() -> Result<()> {
 /// A `--forever` worker exits on a signal even while the queue is empty.
 #[test]
 fn a_queue_worker_exits_on_sigterm() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let take = ["queue", "take", "/work", "--forever", "--", "sh", "-c", "cat; echo"];
     let mut worker = spawn(&server, &take)?;
     expect_output(&server, &["queue", "put", "/work", "a page"], "")?;
@@ -412,7 +409,7 @@ fn a_queue_worker_exits_on_sigterm() -> Result<()> {
 /// A failed job is retried, and the command's output appears in the job's status.
 #[test]
 fn failed_jobs_are_retried_and_reported() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &["job", "assign", "/jobs", "book", "page"], "")?;
     let fails = ["job", "work", "/jobs", "--", "false"];
     expect("a job that fails", &run(&server, &fails)?, &(String::new(), Some(1)))?;
@@ -445,7 +442,7 @@ fn failed_jobs_are_retried_and_reported() -> Result<()> {
 /// An operator's OUT_OF_SERVICE status survives the loss of the instance's session.
 #[test]
 fn out_of_service_status_survives_session_loss() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let register = ["service", "register", "bank", "10.0.0.1:1", "--id", "a", "--timeout", "4"];
     let program = spawn(&server, &register)?;
     let list = ["service", "list", "bank"];
@@ -470,7 +467,7 @@ fn out_of_service_status_survives_session_loss() -> Result<()> {
 /// Deleting all settings after a version was read counts as a change, however long ago it happened.
 #[test]
 fn deleted_settings_count_as_a_change() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &["config", "set", "bank", "a=1"], "")?;
     let version = &config_version(&server, "bank")?;
     expect_output(&server, &["config", "set", "bank", "--remove", "a"], "")?;
@@ -483,7 +480,7 @@ fn deleted_settings_count_as_a_change() -> Result<()> {
 /// The second candidate leads once the first has exited.
 #[test]
 fn leadership_passes_to_the_next_candidate() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let start_candidate = |id| {
         let script = ["--", "sh", "-c", "echo leads; sleep 1000"];
         spawn(&server, &[&["elect", "/office", "--id", id], &script[..]].concat())

@@ -15,9 +15,8 @@ use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::faults::port_forwarder::PortForwarder;
-use compat::{ChildProcess, Server, Settings, ours, ports, wait_until, workspace};
+use compat::{ChildProcess, Runner, Server, Settings, ours, ports, wait_until, workspace};
 use rustix::process::{Pid, Signal, kill_process};
-use tempfile::TempDir;
 
 use crate::commands::run;
 use crate::{expect, start};
@@ -134,10 +133,9 @@ impl Row {
     }
 }
 
-/// One row with its server. Jobs run in `folder`.
+/// One row with its server. Jobs run in its folder.
 struct Trial {
     row: Row,
-    folder: TempDir,
     server: Server,
     /// The command that starts the binary, if any.
     launcher: &'static [&'static str],
@@ -148,10 +146,10 @@ struct Trial {
 
 fn for_each_row(applies: fn(&Row) -> bool, event: fn(&mut Trial) -> Result<()>) -> Result<()> {
     let try_row = |row: Row| {
-        let (folder, server) = start()?;
+        let server = start()?;
         let binary = std::path::absolute(workspace::binary())?;
         let servers = server.addr().to_string();
-        event(&mut Trial { row, folder, server, launcher: &[], binary, servers }).context(row.line)
+        event(&mut Trial { row, server, launcher: &[], binary, servers }).context(row.line)
     };
 
     let failures: Vec<String> = thread::scope(|scope| {
@@ -167,7 +165,7 @@ fn for_each_row(applies: fn(&Row) -> bool, event: fn(&mut Trial) -> Result<()>) 
 impl Trial {
     /// Starts the row's command without a terminal, as cron and systemd do.
     fn spawn(&self, options: &str, script: &str) -> Result<ChildProcess> {
-        let mut command = Command::new("setsid");
+        let mut command = Runner::new("setsid");
         command
             .args(self.launcher)
             .arg(&self.binary)
@@ -176,7 +174,7 @@ impl Trial {
         if self.row.has_job() {
             command.args(["--", "sh", "-c", script]);
         }
-        command.env("ROOKEEPER_SERVER", &self.servers).current_dir(self.folder.path());
+        command.env("ROOKEEPER_SERVER", &self.servers).current_dir(self.server.folder());
         ChildProcess::start(&mut command)
     }
 
@@ -310,7 +308,7 @@ fn a_killed_script_does_not_leave_its_program_behind() -> Result<()> {
 fn a_killed_supervisor_leaves_nothing_of_its_job() -> Result<()> {
     for_each_row(Row::is_exclusive, |trial| {
         let job = "(flock -s busy sleep 100 &); setsid flock -s busy sh -c 'echo started; sleep 100'; true";
-        fs::write(trial.folder.path().join("job"), job)?;
+        fs::write(trial.server.folder().join("job"), job)?;
         let holder = trial.spawn_working("--timeout 4", "exec setpriv --pdeathsig clear sh job")?;
         let successor = trial.spawn_successor(0)?;
         holder.signal(Signal::KILL)?;
@@ -324,7 +322,7 @@ fn a_killed_supervisor_leaves_no_orphan_of_its_job() -> Result<()> {
     for_each_row(Row::is_exclusive, |trial| {
         let job = "(setsid flock -s busy sh -c 'touch held; sleep 100' &)\n\
                    until [ -e held ]; do sleep 0.1; done; echo started; sleep 100";
-        fs::write(trial.folder.path().join("job"), job)?;
+        fs::write(trial.server.folder().join("job"), job)?;
         let holder = trial.spawn_working("--timeout 4", "exec sh job")?;
         let successor = trial.spawn_successor(0)?;
         holder.signal(Signal::KILL)?;
@@ -384,7 +382,7 @@ fn a_job_that_holds_nothing_keeps_its_exit_code_without_a_server() -> Result<()>
             let process =
                 trial.spawn_working("", "echo started; until [ -e done ]; do sleep 0.1; done")?;
             trial.server.kill9()?;
-            fs::write(trial.folder.path().join("done"), "")?;
+            fs::write(trial.server.folder().join("done"), "")?;
             expect("exit code", &process.finish()?.0.code(), &Some(0))
         },
     )
@@ -394,7 +392,7 @@ fn a_job_that_holds_nothing_keeps_its_exit_code_without_a_server() -> Result<()>
 fn a_job_without_the_separator_gets_a_hint() -> Result<()> {
     for_each_row(Row::has_job, |trial| {
         let words = Vec::from_iter(trial.row.line.split(' ').chain(["echo", "hi"]));
-        let output = Command::new(&trial.binary).args(words).output()?;
+        let output = Runner::new(&trial.binary).args(words).output()?;
         let text = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.code() == Some(2) && text.contains("add `--`"), "{text}");
         Ok(())
@@ -402,7 +400,7 @@ fn a_job_without_the_separator_gets_a_hint() -> Result<()> {
 }
 
 fn read_pid(trial: &Trial) -> Result<Pid> {
-    let text = fs::read_to_string(trial.folder.path().join("pid"))?;
+    let text = fs::read_to_string(trial.server.folder().join("pid"))?;
     Pid::from_raw(text.trim().parse()?).context("no process id")
 }
 
@@ -488,7 +486,7 @@ fn a_job_under_two_locks_gets_a_signal_once() -> Result<()> {
         let job = "trap 'echo from outer' TERM; echo $PPID > pid; echo started; \
             while [ ! -e done ]; do sleep 0.1; done; \
             trap 'echo from inner; exit' TERM; echo prepared; while :; do sleep 0.1; done";
-        fs::write(trial.folder.path().join("job"), job)?;
+        fs::write(trial.server.folder().join("job"), job)?;
         let witness = "(trap 'touch done; exit' TERM; while :; do sleep 0.1; done) &";
         let script = format!("{witness} {} lock /s -- sh job", trial.binary.display());
         let mut holder = trial.spawn_working("", &script)?;
@@ -506,7 +504,7 @@ fn a_job_under_two_locks_gets_a_signal_once() -> Result<()> {
 #[test]
 fn ctrl_z_suspends_all_of_a_job_under_two_locks_until_fg() -> Result<()> {
     for_each_row(Row::is_plain_lock, |trial| {
-        let folder = trial.folder.path();
+        let folder = trial.server.folder();
         let job = "setsid sh -c 'echo $$ > pid; echo started; exec sleep 200' & \
             read line < fifo; kill $!";
         fs::write(folder.join("job"), job)?;
@@ -515,7 +513,7 @@ fn ctrl_z_suspends_all_of_a_job_under_two_locks_until_fg() -> Result<()> {
             echo suspended; (echo > fifo &); fg";
         fs::write(folder.join("session"), session)?;
 
-        let mut command = Command::new("script");
+        let mut command = Runner::new("script");
         command.args(["-qec", "bash session", "/dev/null"]).current_dir(folder);
         command.env("BIN", &trial.binary).env("ROOKEEPER_SERVER", &trial.servers);
         let mut terminal = ChildProcess::start(&mut command)?;
@@ -556,7 +554,7 @@ fn a_short_reconnect_does_not_stop_a_job() -> Result<()> {
         let _forwarder = trial.forward(port)?;
         holder.wait_for_line("reconnected")?;
 
-        fs::write(trial.folder.path().join("done"), "")?;
+        fs::write(trial.server.folder().join("done"), "")?;
         expect("exit code", &holder.finish()?.0.code(), &Some(0))
     })
 }
@@ -648,7 +646,7 @@ fn a_job_starts_after_the_binary_is_replaced() -> Result<()> {
         |row| row.evidence == Evidence::Job,
         |trial| {
             // A file that this process writes may be busy for a moment, if another thread forks.
-            let copy = trial.folder.path().join("rookeeper");
+            let copy = trial.server.folder().join("rookeeper");
             ensure!(Command::new("cp").arg(&trial.binary).arg(&copy).status()?.success());
             trial.binary = copy;
 

@@ -249,7 +249,7 @@ async fn sessions_expiring_on_delete(server: &Server) -> Result<Sessions> {
 
 #[test]
 fn semaphore_returns_no_lease_of_an_expired_session() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let semaphore = Semaphore::new(&sessions_expiring_on_delete(&server).await?, "/leases", 1);
         let _lease = within("a lease", semaphore.acquire()).await??;
@@ -260,7 +260,7 @@ fn semaphore_returns_no_lease_of_an_expired_session() -> Result<()> {
 
 #[test]
 fn downgrade_fails_if_the_session_expires() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let writing =
             ReadWriteLock::new(&sessions_expiring_on_delete(&server).await?, LOCK).write().await?;

@@ -113,7 +113,7 @@ fn counters_are_shared() -> Result<()> {
 
 #[test]
 fn the_commands_share_queues_and_counters() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut python = ForeignClient::on_kazoo(&Endpoint::plain(server.addr().to_string()))?;
     let words = |line: &'static str| line.split(' ').collect::<Vec<_>>();
 

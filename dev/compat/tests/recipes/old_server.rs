@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result};
 use compat::client::Session;
-use compat::{Kind, Release, Server, Settings};
+use compat::{Kind, Release, Server};
 use rookeeper_recipes::{Cache, Change};
 use wire::CreateMode;
 
@@ -11,8 +11,7 @@ use crate::{block_on, expect, sessions, within};
 /// ZooKeeper 3.4 has no persistent watches, so the cache sets one-shot watches on each znode.
 #[test]
 fn a_cache_follows_an_old_server() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(Kind::Java(Release::V3_4), &Settings::new(folder.path()))?;
+    let server = Server::plain(Kind::Java(Release::V3_4))?;
     let mut other = Session::open(server.addr(), 30_000)?;
     block_on(async {
         let cache = Cache::tree(&sessions(&server).await?, "/app");
@@ -54,8 +53,7 @@ fn a_cache_follows_an_old_server() -> Result<()> {
 
 #[test]
 fn a_create_on_an_old_server_has_its_stat() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(Kind::Java(Release::V3_4), &Settings::new(folder.path()))?;
+    let server = Server::plain(Kind::Java(Release::V3_4))?;
     block_on(async {
         let client = rookeeper_client::Client::connect(&server.addr().to_string()).await?;
         let created = client.create("/a-", b"abc").ephemeral().sequential().await?;

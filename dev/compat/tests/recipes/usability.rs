@@ -1,9 +1,7 @@
 //! The recipe commands ignore no option, escape stored text, and report what they wait for.
 
-use std::process::Command;
-
 use anyhow::{Result, ensure};
-use compat::{ChildProcess, ports, workspace};
+use compat::{ChildProcess, Runner, ports, workspace};
 
 use crate::commands::{HOLD, expect_output, run, spawn};
 use crate::{expect, start};
@@ -14,7 +12,7 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn an_option_without_effect_is_refused() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     for (line, cause) in [
         ("queue put /q --delay 3600 x", "--kind delay"),
         ("queue put /q --priority 1 x", "--kind priority"),
@@ -38,7 +36,7 @@ fn an_option_without_effect_is_refused() -> Result<()> {
 
 #[test]
 fn a_consumer_of_the_wrong_kind_is_told_the_right_one() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     for kind in ["priority", "delay", "id", "plain", "kazoo"] {
         expect_output(&server, &words(&format!("queue put /{kind} --kind {kind} x")), "")?;
         let (output, code) = run(&server, &words(&format!("queue take /{kind} --wait 0")))?;
@@ -49,8 +47,8 @@ fn a_consumer_of_the_wrong_kind_is_told_the_right_one() -> Result<()> {
 
 #[test]
 fn config_apply_prints_what_changed() -> Result<()> {
-    let (folder, server) = start()?;
-    let file = folder.path().join("app.yml").display().to_string();
+    let server = start()?;
+    let file = server.folder().join("app.yml").display().to_string();
     std::fs::write(&file, "\u{feff}db:\r\n  size: 2\r\n  hosts: [' a']\r\nsame: 1\r\n")?;
     expect_output(&server, &words("config set app db.size=1 same=1 old=x"), "")?;
     expect_output(&server, &["config", "apply", "app", &file], "+\tdb.hosts[0]\n~\tdb.size")?;
@@ -75,7 +73,7 @@ const ESCAPED: &str = r"a\n\tb\u{1b}[2J";
 
 #[test]
 fn stored_text_cannot_forge_a_row() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let binary = workspace::binary().display().to_string();
     let join =
         ["member", "join", "/g", HOSTILE, "--id", "m", "--", &binary, "member", "list", "/g"];
@@ -102,14 +100,14 @@ fn stored_text_cannot_forge_a_row() -> Result<()> {
 
 #[test]
 fn a_value_is_escaped_on_a_terminal_and_unchanged_in_a_pipe() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &words("config set app k=\x1b[2J"), "")?;
     expect_output(&server, &words("queue put /q \x1b[2J \x1b[2J"), "")?;
     for line in ["config get app k", "queue take /q"] {
         expect_output(&server, &words(line), "\x1b[2J")?;
         let command =
             format!("{} {line} --server {}", workspace::binary().display(), server.addr());
-        let mut terminal = Command::new("script");
+        let mut terminal = Runner::new("script");
         ChildProcess::start(terminal.args(["-qec", &command, "/dev/null"]))?
             .wait_for_line(r"\u{1b}[2J")?;
     }
@@ -118,7 +116,7 @@ fn a_value_is_escaped_on_a_terminal_and_unchanged_in_a_pipe() -> Result<()> {
 
 #[test]
 fn a_waiting_lock_names_the_holder() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let print_parent = ["--", "sh", "-c", "echo $PPID; exec cat"];
     for (holding, waiting) in [
         ("lock /plain", "lock /free --and /plain"),
@@ -136,7 +134,7 @@ fn a_waiting_lock_names_the_holder() -> Result<()> {
 
 #[test]
 fn a_lock_that_times_out_names_the_holder() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut holder = spawn(&server, &[&["lock", "/a"], &HOLD[..]].concat())?;
     holder.wait_for_line("here")?;
     let (output, code) = run(&server, &words("lock /a --wait 0 -- true"))?;
@@ -147,7 +145,7 @@ fn a_lock_that_times_out_names_the_holder() -> Result<()> {
 #[test]
 fn a_failed_connection_is_reported_before_the_command_gives_up() -> Result<()> {
     let address = format!("127.0.0.1:{}", ports::free(1));
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(["barrier", "wait", "/b", "--wait", "1000", "--server", &address]);
     let notice = ChildProcess::start(&mut command)?.wait_for_line("cannot connect to")?;
     ensure!(notice.contains(&address), "{notice}");
@@ -156,7 +154,7 @@ fn a_failed_connection_is_reported_before_the_command_gives_up() -> Result<()> {
 
 #[test]
 fn refused_credentials_are_named() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let (output, code) = run(&server, &words("count /n --auth unknown:x"))?;
     ensure!(output.contains("refused the credentials"), "{output}");
     expect("exit code", &code, &Some(125))
@@ -164,12 +162,12 @@ fn refused_credentials_are_named() -> Result<()> {
 
 #[test]
 fn json_that_cannot_be_written_is_a_failure() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut instance = spawn(&server, &[&words("service register s h:1"), &HOLD[..]].concat())?;
     instance.wait_for_line("here")?;
     let (reader, writer) = std::io::pipe()?;
     drop(reader);
-    let mut list = Command::new(workspace::binary());
+    let mut list = Runner::rookeeper();
     list.args(["service", "list", "s", "--json", "--server", &server.addr().to_string()]);
     let status = list.stdout(writer).status()?;
     expect("exit code", &status.code(), &Some(141))
@@ -178,17 +176,17 @@ fn json_that_cannot_be_written_is_a_failure() -> Result<()> {
 /// The output fits into the two pipes, so the command exits before any of it is read.
 #[test]
 fn a_slow_reader_gets_all_output_of_a_job() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &words("job assign /j first"), "")?;
     let script = r#""$0" job work /j --server "$1" -- seq 20000 | (sleep 3; tail -n 1)"#;
-    let mut shell = Command::new("sh");
+    let mut shell = Runner::new("sh");
     shell.args(["-c", script]).arg(workspace::binary()).arg(server.addr().to_string());
     expect("the last line", &String::from_utf8(shell.output()?.stdout)?.trim(), &"20000")
 }
 
 #[test]
 fn an_item_that_is_set_aside_is_reported() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     expect_output(&server, &words("queue put /q x"), "")?;
     run(&server, &words("queue take /q -- false"))?;
     let (output, code) = run(&server, &words("queue take /q --attempts 1 --wait 0"))?;
@@ -198,13 +196,13 @@ fn an_item_that_is_set_aside_is_reported() -> Result<()> {
 
 #[test]
 fn a_failed_reload_is_reported() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     spawn(&server, &words("config watch app -- false"))?.wait_for_line("with code 1").map(drop)
 }
 
 #[test]
 fn a_direct_command_names_a_missing_chroot() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     for line in ["get /a", "ls /", "create -p /a/b x"] {
         let line = format!("{line} --server {}/absent", server.addr());
         let (output, code) = run(&server, &words(&line))?;

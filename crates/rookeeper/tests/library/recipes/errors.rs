@@ -17,7 +17,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
 fn background_recipes_report_a_missing_permission() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let test = async {
         let sessions = sessions(&server).await?;
         let client = sessions.client();
@@ -53,7 +53,7 @@ fn background_recipes_report_a_missing_permission() -> Result<()> {
 
 #[test]
 fn a_missing_chroot_is_named() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let sessions =
             Sessions::open(Client::connect(&format!("{}/absent", server.addr()))).await?;
@@ -105,7 +105,7 @@ impl Log {
 
 #[test]
 fn what_no_caller_sees_is_logged() -> Result<()> {
-    let (_folder, mut server) = start()?;
+    let mut server = start()?;
     let log = Log::default();
     let writer = log.clone();
     let subscriber = tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone());

@@ -27,7 +27,7 @@ async fn short_sessions(server: &Server) -> Result<Sessions> {
 
 #[test]
 fn work_that_blocks_past_the_session_takes_no_further_step() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on_one_thread(async {
         let sessions = short_sessions(&server).await?;
         let mut latch = LeaderLatch::new(&sessions, "/latch", "me");
@@ -54,7 +54,7 @@ fn work_that_blocks_past_the_session_takes_no_further_step() -> Result<()> {
 
 #[test]
 fn work_that_ends_after_the_session_has_lost_the_lock() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on_one_thread(async {
         let held = Mutex::new(&short_sessions(&server).await?, "/lock").acquire().await?;
         let outcome = held.run(async { std::thread::sleep(TIMEOUT) }).await;
@@ -64,7 +64,7 @@ fn work_that_ends_after_the_session_has_lost_the_lock() -> Result<()> {
 
 #[test]
 fn the_release_of_a_deleted_lock_fails() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let sessions = sessions(&server).await?;
         let held = Mutex::new(&sessions, "/lock").acquire().await?;
@@ -95,7 +95,7 @@ fn returning_from_main_releases_a_lock() -> Result<()> {
 
 #[test]
 fn a_guard_that_outlives_its_runtime_keeps_the_lock() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let try_acquire = async || -> Result<Option<LockGuard>> {
         Ok(Mutex::new(&sessions(&server).await?, "/lock").try_acquire().await?)
     };
@@ -107,7 +107,7 @@ fn a_guard_that_outlives_its_runtime_keeps_the_lock() -> Result<()> {
 
 #[test]
 fn a_participant_that_has_missed_its_round_does_not_wait_for_it() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let port = ports::free(1);
         // The forwarder has a runtime of its own.
@@ -136,7 +136,7 @@ fn a_participant_that_has_missed_its_round_does_not_wait_for_it() -> Result<()> 
 
 #[test]
 fn a_session_that_survives_an_outage_is_kept() -> Result<()> {
-    let (_folder, mut server) = start()?;
+    let mut server = start()?;
     block_on(async {
         // The restarted server must not expire it while this test is short of CPU.
         let client = Client::connect(&server.addr().to_string()).session_timeout(3 * TIMEOUT);
@@ -157,7 +157,7 @@ fn a_session_that_survives_an_outage_is_kept() -> Result<()> {
 
 #[test]
 fn recipes_continue_on_a_server_that_returns_empty() -> Result<()> {
-    let (_folder, mut server) = start()?;
+    let mut server = start()?;
     block_on(async {
         let mine = short_sessions(&server).await?;
         mine.client().create("/cached", b"old").await?;
@@ -193,7 +193,7 @@ fn recipes_continue_on_a_server_that_returns_empty() -> Result<()> {
 
 #[test]
 fn a_consumer_takes_the_first_item_wherever_its_connection_is_cut() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let cutter = ConnectionCutter::default();
         let client = Client::connect(&server.addr().to_string()).runtime(Arc::new(cutter.clone()));

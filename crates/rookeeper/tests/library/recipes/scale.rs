@@ -15,7 +15,7 @@ fn metric(server: &Server, name: &str) -> Result<usize> {
 }
 
 fn run(test: impl AsyncFnOnce(&Server, &Sessions) -> Result<()>) -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     block_on(async {
         let sessions = sessions(&server).await?;
         within("the end of the test", test(&server, &sessions)).await?

@@ -5,12 +5,12 @@ mod fixture;
 use std::io::{BufRead, BufReader};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use compat::library::recipes::{block_on, eventually, expect};
-use compat::{ChildProcess, workspace};
+use compat::{ChildProcess, Runner, workspace};
 use rookeeper_client::Client;
 use rustix::process::Signal;
 
@@ -40,7 +40,7 @@ fn servers_are_separate_and_expire_ttl_znodes() -> Result<()> {
 fn a_non_blocking_input_does_not_end_the_server() -> Result<()> {
     let (input, open_end) = UnixStream::pair()?;
     input.set_nonblocking(true)?;
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(["server", "--temporary"]).stdin(OwnedFd::from(input)).stdout(Stdio::piped());
     let mut process = command.spawn()?;
     let mut address = String::new();
@@ -64,7 +64,7 @@ fn the_folder_is_removed_at_every_exit() -> Result<()> {
     ] {
         let folder = tempfile::tempdir()?;
         let count_files = || folder.path().read_dir().map(Iterator::count);
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         command.arg("server").args(arguments.split(' ')).env("TMPDIR", folder.path());
         let mut server = ChildProcess::start(command.current_dir(folder.path()))?;
 
