@@ -3,12 +3,12 @@
 #![cfg(target_os = "linux")]
 
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Command, Output};
+use std::process::Output;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
-use compat::Workspace;
 use compat::workspace::{BIN, binary};
+use compat::{Runner, Workspace};
 use rustix::process::Signal;
 
 /// True only for the test build of `cargo xtask`, which proves that these checks detect mutants.
@@ -21,8 +21,7 @@ fn is_built_with_the_tests() -> bool {
 }
 
 fn version(variables: &[(&str, &str)]) -> Result<Output> {
-    let output =
-        Command::new(binary()).arg("--version").envs(variables.iter().copied()).output()?;
+    let output = Runner::rookeeper().arg("--version").envs(variables.iter().copied()).output()?;
     ensure!(output.status.success(), "{output:?}");
     Ok(output)
 }
