@@ -6,7 +6,7 @@ use crate::{TIMEOUT, start_server};
 
 /// Runs `example` against a new server, whose address it receives.
 fn run<T>(example: impl AsyncFnOnce(&str) -> Result<T>) -> Result<T> {
-    let (_folder, server) = start_server()?;
+    let server = start_server()?;
     let address = server.addr().to_string();
     let runtime = tokio::runtime::Runtime::new()?;
     runtime.block_on(async { tokio::time::timeout(TIMEOUT, example(&address)).await? })

@@ -1,13 +1,12 @@
 //! Data stored by a release loads completely and stays usable.
 
 use std::fs;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Change, Ensemble, Id};
 use compat::release::{self, Expected, FOLDER, ROOTS, Records, SESSION_TIMEOUT_MS, effects, tree};
-use compat::{Kind, Server, wait_until, workspace};
+use compat::{Kind, Runner, Server, wait_until, workspace};
 use rookeeper_client::SessionId;
 use wire::{CreateMode, ErrorCode};
 
@@ -204,7 +203,7 @@ fn check_saved_tail(release: &str) -> Result<()> {
     let server = Server::start(Kind::rookeeper(), &settings)?;
     let tail = server.files().join(format!("truncated.log.{first}-{last}"));
 
-    let output = Command::new(workspace::binary()).args(["txnlog", "-d"]).arg(&tail).output()?;
+    let output = Runner::rookeeper().args(["txnlog", "-d"]).arg(&tail).output()?;
     ensure!(output.status.success(), "txnlog failed: {}", String::from_utf8_lossy(&output.stderr));
     let dump = String::from_utf8_lossy(&output.stdout);
     for txn in [format!("0x{first} createSession"), format!("0x{last} closeSession")] {
@@ -213,7 +212,7 @@ fn check_saved_tail(release: &str) -> Result<()> {
 
     // A purge removes the tail once every snapshot that it keeps is newer.
     let mut session = Session::open(server.addr(), SESSION_TIMEOUT_MS)?;
-    let mut purge = Command::new(workspace::binary());
+    let mut purge = Runner::rookeeper();
     purge.arg("purge").arg(server.data_dir()).args(["-n", "3"]);
     wait_until("the tail is purged", TIMEOUT, || {
         session.set_data("/", b"")?;
@@ -225,8 +224,8 @@ fn check_saved_tail(release: &str) -> Result<()> {
 
 fn check_export(release: &str) -> Result<()> {
     let fixture = fixtures(release).join("export");
-    let (_folder, server) = start_server()?;
-    let output = Command::new(workspace::binary())
+    let server = start_server()?;
+    let output = Runner::rookeeper()
         .args(["shell", "-server", &server.addr().to_string(), "import"])
         .arg(fixture.join("export.json"))
         .arg("/imported")

@@ -14,7 +14,6 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use compat::{Kind, Server, release};
-use tempfile::TempDir;
 
 /// The commit of each release, which names its fixture folder.
 const RELEASES: [&str; 6] = ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3"];
@@ -60,8 +59,6 @@ fn ensure_lists(folder: &Path, names: &[&str]) -> Result<()> {
 }
 
 /// Starts an empty standalone server in a temporary folder.
-fn start_server() -> Result<(TempDir, Server)> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(Kind::rookeeper(), &release::settings(folder.path()))?;
-    Ok((folder, server))
+fn start_server() -> Result<Server> {
+    Server::temporary(Kind::rookeeper(), release::settings)
 }

@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::fs;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Child;
 
 use anyhow::{Context, Result};
-use compat::wait_for;
+use compat::{Outcome, Runner, wait_for};
 use rustix::process::{
     Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
 };
@@ -15,37 +15,28 @@ use tempfile::NamedTempFile;
 
 use crate::TIMEOUT;
 
-/// The result of a finished script.
-pub struct Output {
-    /// `None` if a signal killed the script.
-    pub code: Option<i32>,
-    pub stdout: String,
-    pub stderr: String,
-}
-
 /// A started script. Dropping it kills its process group.
 pub struct Job {
+    script: String,
     child: Child,
     stdout: NamedTempFile,
     stderr: NamedTempFile,
 }
 
 impl Job {
-    /// Starts `script` with `sh -e` in `folder`, with no variables other than `env`.
+    /// Starts `script` with `sh -e` in `folder`, with the variables `env`.
     pub fn spawn(script: &str, folder: &Path, env: &[(&str, OsString)]) -> Result<Self> {
         let (stdout, stderr) = (NamedTempFile::new_in(folder)?, NamedTempFile::new_in(folder)?);
         // Under `nohup` or as a background job, the tests inherit ignored signals.
-        let child = Command::new("env")
+        let child = Runner::new("env")
             .args(["--default-signal=HUP,INT,TERM", "sh", "-ec", script])
             .current_dir(folder)
-            .env_clear()
             .envs(env.iter().cloned())
-            .stdin(Stdio::null())
             .stdout(stdout.reopen()?)
             .stderr(stderr.reopen()?)
             .process_group(0)
             .spawn()?;
-        Ok(Self { child, stdout, stderr })
+        Ok(Self { script: script.into(), child, stdout, stderr })
     }
 
     pub fn signal(&self, signal: Signal) -> Result<()> {
@@ -59,7 +50,7 @@ impl Job {
 
     /// Waits for the script to exit. It stays a zombie, so that its process id cannot be reused
     /// before the group is killed.
-    pub fn wait(&self) -> Result<Output> {
+    pub fn wait(&self) -> Result<Outcome> {
         let pid = Pid::from_child(&self.child);
         let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
         let status =
@@ -70,7 +61,7 @@ impl Job {
         // A shell reports 130 for a command that dies of SIGINT.
         let is_interrupted = status.terminating_signal() == Some(Signal::INT.as_raw());
         let code = if is_interrupted { Some(130) } else { status.exit_status() };
-        Ok(Output { code, stdout, stderr })
+        Ok(Outcome { command: self.script.clone(), code, stdout, stderr })
     }
 }
 

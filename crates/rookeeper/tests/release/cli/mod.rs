@@ -13,13 +13,13 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::{Server, ports, retry, workspace};
+use compat::{Outcome, Server, ports, retry, workspace};
 use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use crate::{TIMEOUT, fixture_tests, fixtures, start_server};
-use job::{Job, Output};
+use job::Job;
 
 fixture_tests! {
     commit_f674c75 = "f674c75", "cli", check_group:
@@ -94,18 +94,18 @@ fn check_group(release: &str, name: &str) -> Result<()> {
     let fixtures = fixtures(release);
     let file = format!("cli/{name}.toml");
     let group: Group = toml::from_str(&fs::read_to_string(fixtures.join(&file))?)?;
-    let (_data, server) = start_server()?;
+    let server = start_server()?;
     let folder = tempfile::tempdir()?;
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let mut env = environment(folder.path(), &server)?;
     env.push(("SILENT", silent.local_addr()?.to_string().into()));
     env.push(("FIXTURES", fixtures.into()));
-    let mut runner =
-        Runner { folder: folder.path(), env, shapes: group.shapes, started: vec![], ended: vec![] };
+    let mut steps =
+        Steps { folder: folder.path(), env, shapes: group.shapes, started: vec![], ended: vec![] };
     for (number, step) in (1..).zip(&group.step) {
         let command = [&step.run, &step.poll, &step.start].into_iter().find_map(Option::as_deref);
         let context = || format!("{file}, step {number}: {}", command.unwrap_or("finish"));
-        runner.perform(step).with_context(|| context() + &runner.describe_background())?;
+        steps.perform(step).with_context(|| context() + &steps.describe_background())?;
     }
     Ok(())
 }
@@ -147,7 +147,7 @@ fn install_image_scripts(bin: &Path) -> Result<PathBuf> {
     Ok(deploy)
 }
 
-struct Runner<'a> {
+struct Steps<'a> {
     folder: &'a Path,
     env: Vec<(&'static str, OsString)>,
     shapes: Map<String, Value>,
@@ -157,7 +157,7 @@ struct Runner<'a> {
     ended: Vec<Job>,
 }
 
-impl Runner<'_> {
+impl Steps<'_> {
     fn perform(&mut self, step: &Step) -> Result<()> {
         let job = match (&step.run, &step.poll, &step.start, step.finish) {
             (Some(script), None, None, None) => self.spawn(script)?,
@@ -197,8 +197,8 @@ impl Runner<'_> {
         Job::spawn(script, self.folder, &self.env)
     }
 
-    fn check(&self, step: &Step, output: &Output) -> Result<()> {
-        let Output { code, stdout, stderr } = output;
+    fn check(&self, step: &Step, output: &Outcome) -> Result<()> {
+        let Outcome { code, stdout, stderr, .. } = output;
         let check = || {
             ensure!(*code == Some(step.exit), "exit code is {code:?}, expected {}", step.exit);
             if let Some(expected) = &step.stdout {
