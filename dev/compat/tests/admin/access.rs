@@ -43,7 +43,7 @@ fn required_sasl_closes_the_open_acl_to_other_schemes() -> Result<()> {
 #[test]
 fn the_enforced_scheme_and_named_identities_are_authorized() -> Result<()> {
     let lines = format!("{UNLIMITED} enforce.auth.enabled=true enforce.auth.schemes=digest");
-    let (_folder, server) = start(Kind::rookeeper(), &lines)?;
+    let server = start(Kind::rookeeper(), &lines)?;
     check(&server, "digest any:one", 200)?;
     check(&server, "ip", 403)?;
     let mut session = Session::open(server.addr(), 30_000)?;

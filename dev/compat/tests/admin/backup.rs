@@ -41,7 +41,7 @@ fn children_in(snapshot: &Reply, kind: Kind) -> Result<Vec<String>> {
 
 #[test]
 fn a_streamed_snapshot_starts_a_java_server() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), UNLIMITED)?;
+    let server = start(Kind::rookeeper(), UNLIMITED)?;
     ensure!(children_in(&snapshot(&server, SUPER)?, Kind::rookeeper())? == ["zookeeper"]);
     let mut session = Session::open(server.addr(), 10_000)?;
     for path in ["/a", "/b"] {
@@ -76,7 +76,7 @@ fn every_member_streams_a_snapshot_while_snapshots_are_due() -> Result<()> {
 #[test]
 fn snapshot_needs_all_permissions_on_the_root_and_trusts_no_header() -> Result<()> {
     let lines = format!("{UNLIMITED} IPAuthenticationProvider.usexforwardedfor=true");
-    let (_folder, server) = start(Kind::rookeeper(), &lines)?;
+    let server = start(Kind::rookeeper(), &lines)?;
     let digest = |login| Id::new("digest", tree::DigestScheme::default().identity(login));
     let acl = vec![
         Acl { perms: Perms::ALL, id: digest("root:pw") },
@@ -105,7 +105,7 @@ fn both_commands_are_rate_limited_and_can_be_disabled() -> Result<()> {
         let restore = request(server, "POST /commands/restore", SUPER, b"junk")?;
         Ok([snapshot(server, SUPER)?.status, restore.status])
     };
-    let (_folder, server) = start(Kind::rookeeper(), "admin.rateLimiterIntervalInMS=2000000000")?;
+    let server = start(Kind::rookeeper(), "admin.rateLimiterIntervalInMS=2000000000")?;
     ensure!(snapshot(&server, "")?.status == 401, "a refused login uses no turn");
     ensure!([statuses(&server)?, statuses(&server)?] == [[200, 500], [429, 429]]);
     for name in ["snapshot_rate_limited_count", "restore_rate_limited_count", "restore_error_count"]
@@ -113,7 +113,7 @@ fn both_commands_are_rate_limited_and_can_be_disabled() -> Result<()> {
         ensure!(metric(&server, name)? == 1, "{name}");
     }
     let lines = "admin.snapshot.enabled=false admin.restore.enabled=false";
-    ensure!(statuses(&start(Kind::rookeeper(), lines)?.1)? == [503, 503]);
+    ensure!(statuses(&start(Kind::rookeeper(), lines)?)? == [503, 503]);
     Ok(())
 }
 
@@ -138,7 +138,7 @@ fn restore_in_chunks(server: &Server, headers: &str, body: &[u8]) -> Result<(Vec
 #[test]
 fn restore_authenticates_before_it_reads_a_bounded_body() -> Result<()> {
     let lines = format!("{UNLIMITED} rookeeper.restoreMaxBytes=2000");
-    let (_folder, server) = start(Kind::rookeeper(), &lines)?;
+    let server = start(Kind::rookeeper(), &lines)?;
     let file = snapshot(&server, SUPER)?.body;
     let anybody = "Authorization: digest any:body\r\n";
     ensure!(restore_in_chunks(&server, anybody, &file)?.0 == [403]);
@@ -177,7 +177,7 @@ fn snapshot_before_a_write(server: &Server) -> Result<Vec<u8>> {
 /// C-108
 #[test]
 fn a_standalone_restore_is_durable_and_a_damaged_one_changes_nothing() -> Result<()> {
-    let (_folder, mut server) = start(Kind::rookeeper(), UNLIMITED)?;
+    let mut server = start(Kind::rookeeper(), UNLIMITED)?;
     let file = snapshot_before_a_write(&server)?;
     ensure!(restore(&server, &file[..file.len() / 2])?.status == 500);
     wait_for_children(&server, &["ephemeral", "kept", "later", "zookeeper"])?;
@@ -222,7 +222,7 @@ fn any_voter_restores_the_whole_ensemble_and_an_absent_member_resyncs() -> Resul
 /// ZooKeeper's manual has the operator move the files first.
 #[test]
 fn a_restore_works_after_the_files_were_moved_away() -> Result<()> {
-    let (_folder, mut standalone) = start(Kind::rookeeper(), UNLIMITED)?;
+    let mut standalone = start(Kind::rookeeper(), UNLIMITED)?;
     let kinds = vec![Kind::rookeeper(); 3];
     let mut ensemble = Ensemble::of(&kinds).settings(|it| settings(it, UNLIMITED)).start()?;
     for mut servers in [vec![&mut standalone], ensemble.servers.values_mut().collect()] {

@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use compat::client::{Session, create_body, encoded, reader, watch_body};
-use compat::{Kind, Server, wait_until, workspace};
+use compat::{Kind, Runner, Server, wait_until, workspace};
 use tempfile::TempDir;
 use wire::CreateMode::{Ephemeral, EphemeralSequential, Persistent};
 use wire::{AuthPacket, ErrorCode, MultiHeader, OpCode, SetWatchesRequest};
@@ -49,9 +48,7 @@ impl Limited {
 
     /// Runs a client command that must fail, and returns what it has printed.
     pub fn fail(&self, args: &[&str]) -> Result<String> {
-        let mut command = Command::new(workspace::binary());
-        let output =
-            command.args(args).env("ROOKEEPER_SERVER", self.server.addr().to_string()).output()?;
+        let output = self.server.command(args).output()?;
         ensure!(!output.status.success(), "{output:?}");
         Ok(String::from_utf8([output.stdout, output.stderr].concat())?)
     }
@@ -251,7 +248,7 @@ fn the_runbook_limits_the_busiest_client_in_three_commands() -> Result<()> {
     let limited = Limited::start("# Client limits\n")?;
     let run = |command: &str| {
         let command = command.replacen("rookeeper ", "\"$0\" ", 1);
-        let mut shell = Command::new("sh");
+        let mut shell = Runner::new("sh");
         shell.args(["-c", &command]).arg(workspace::binary());
         let output = shell.current_dir(&limited.folder).output()?;
         ensure!(output.status.success(), "{output:?}");

@@ -112,7 +112,7 @@ fn open_client(server: &Server, path: &str) -> Result<Session> {
 
 #[test]
 fn a_standalone_server_answers_as_java_does() -> Result<()> {
-    let ((_a, ours), (_b, java)) = (start(Kind::rookeeper(), "")?, start(JAVA, "forceSync=no")?);
+    let (ours, java) = (start(Kind::rookeeper(), "")?, start(JAVA, "forceSync=no")?);
     let mut sessions = [open_client(&ours, "/e")?, open_client(&java, "/e")?];
     // `hash` lists the digest of every 128th transaction.
     for session in &mut sessions {
@@ -165,7 +165,7 @@ fn members_answer_as_java_does_in_every_role_and_without_a_quorum() -> Result<()
 /// C-105
 #[test]
 fn the_settings_are_shown_without_secrets() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "ssl.keyStore.password=hunter2")?;
+    let server = start(Kind::rookeeper(), "ssl.keyStore.password=hunter2")?;
     for name in ["sysp", "icfg"] {
         let text = command(&server, name)?.text();
         ensure!(text.contains("ssl.keyStore.password") && text.contains("127.0.0.1"), "{text}");
@@ -176,7 +176,7 @@ fn the_settings_are_shown_without_secrets() -> Result<()> {
 
 #[test]
 fn shed_connections_closes_a_share_and_keeps_the_sessions() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "")?;
+    let server = start(Kind::rookeeper(), "")?;
     let open = |n| open_client(&server, &format!("/e{n}"));
     let mut sessions = (0..4).map(open).collect::<Result<Vec<_>>>()?;
     let shed =

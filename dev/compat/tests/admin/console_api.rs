@@ -7,18 +7,19 @@ use anyhow::{Context, Result};
 use compat::http::{self, Reply};
 use compat::{Kind, Server, ports};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use crate::support::{DEADLINE, connect, settings};
 
 /// Starts a server with its console, and returns the console's address.
-pub fn start_embedded(lines: &str, token: Option<&str>) -> Result<(TempDir, Server, SocketAddr)> {
-    let (folder, port) = (tempfile::tempdir()?, ports::free(1));
-    let mut settings = settings(folder.path(), &format!("{lines} rookeeper.consolePort={port}"));
-    settings.env.extend(token.map(|it| ("ROOKEEPER_CONSOLE_TOKEN".into(), it.into())));
-    let server = Server::start(Kind::rookeeper(), &settings)?;
+pub fn start_embedded(lines: &str, token: Option<&str>) -> Result<(Server, SocketAddr)> {
+    let port = ports::free(1);
+    let server = Server::temporary(Kind::rookeeper(), |folder| {
+        let mut settings = settings(folder, &format!("{lines} rookeeper.consolePort={port}"));
+        settings.env.extend(token.map(|it| ("ROOKEEPER_CONSOLE_TOKEN".into(), it.into())));
+        settings
+    })?;
     server.wait_for_log("console is at")?;
-    Ok((folder, server, ([127, 0, 0, 1], port).into()))
+    Ok((server, ([127, 0, 0, 1], port).into()))
 }
 
 pub struct Tab {

@@ -19,8 +19,7 @@ const ZNODES_MAX: usize = 16_384;
 
 /// The console may use a quarter of the limit. Another quarter is ample for these trees.
 fn within_limit(test: impl FnOnce(&Tab, &mut Session) -> Result<()>) -> Result<()> {
-    let (_folder, server, console) =
-        start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
+    let (server, console) = start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
     test(&Tab::new(console, "localhost", "").open()?, &mut Session::open(server.addr(), 40_000)?)?;
     server.check_peak(128)
 }
@@ -141,8 +140,7 @@ fn a_large_directory_is_listed_and_counted() -> Result<()> {
 
 #[test]
 fn children_are_limited_in_number() -> Result<()> {
-    let (_folder, server, console) =
-        start_embedded("rookeeper.memoryLimit=32m forceSync=no", None)?;
+    let (server, console) = start_embedded("rookeeper.memoryLimit=32m forceSync=no", None)?;
     let (tab, path) = (Tab::new(console, "localhost", "").open()?, json!({"path": "/a"}));
     let mut session = Session::open(server.addr(), 40_000)?;
     create_children(&mut session, "/a", 32_768, 1)?;
@@ -206,8 +204,7 @@ fn a_sample_ends_at_its_limit_of_paths() -> Result<()> {
 
 #[test]
 fn tabs_do_not_keep_their_longest_reply() -> Result<()> {
-    let (_folder, server, console) =
-        start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
+    let (server, console) = start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
     let mut session = Session::open(server.addr(), 40_000)?;
     create_children(&mut session, "/a", 128, 65_000)?;
     for _ in 0..20 {

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::{ChildProcess, Kind, Server, ports, wait_until, workspace};
+use compat::{ChildProcess, Kind, Runner, Server, ports, wait_until, workspace};
 use serde_json::json;
 use wire::{Acl, CreateMode, Id, Perms};
 
@@ -64,9 +64,9 @@ fn check_local_access(tab: &Tab, expected: &str) -> Result<()> {
 
 #[test]
 fn an_embedded_console_lends_no_address() -> Result<()> {
-    let (folder, server, console) = start_embedded("audit.enable=true", None)?;
+    let (server, console) = start_embedded("audit.enable=true", None)?;
     create_local_znode(&server)?;
-    let (_nginx, sites) = start_nginx(folder.path(), console)?;
+    let (_nginx, sites) = start_nginx(server.folder(), console)?;
     for (address, origin) in sites {
         let tab = Tab::new(address, &origin, "").open()?;
         ensure!(tab.outcome("get", &json!({"path": "/"}))? == "ok");
@@ -77,9 +77,9 @@ fn an_embedded_console_lends_no_address() -> Result<()> {
 
 #[test]
 fn an_embedded_console_with_a_token_serves_only_its_holders() -> Result<()> {
-    let (folder, server, console) = start_embedded("", Some(TOKEN))?;
+    let (server, console) = start_embedded("", Some(TOKEN))?;
     create_local_znode(&server)?;
-    let (_nginx, sites) = start_nginx(folder.path(), console)?;
+    let (_nginx, sites) = start_nginx(server.folder(), console)?;
     for (address, origin) in &sites {
         ensure!(Tab::new(*address, origin, "").outcome("open", &json!({}))? == "Token");
         check_local_access(&Tab::new(*address, origin, TOKEN).open()?, "ok")?;
@@ -92,15 +92,15 @@ fn an_embedded_console_with_a_token_serves_only_its_holders() -> Result<()> {
 
 #[test]
 fn a_separate_console_without_a_token_serves_and_warns_of_a_proxy() -> Result<()> {
-    let (folder, server, _) = start_embedded("", None)?;
+    let (server, _) = start_embedded("", None)?;
     create_local_znode(&server)?;
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(["console", "--listen", "127.0.0.1:0", "--server", &server.addr().to_string()]);
     let mut process = ChildProcess::start(&mut command)?;
     let line = process.wait_for_line("console is at")?;
     let console = line.split('/').find_map(|part| part.parse().ok()).context(line)?;
     check_local_access(&Tab::new(console, "localhost", "").open()?, "ok")?;
-    let (_nginx, sites) = start_nginx(folder.path(), console)?;
+    let (_nginx, sites) = start_nginx(server.folder(), console)?;
     for (address, origin) in &sites[..3] {
         check_local_access(&Tab::new(*address, origin, "").open()?, "ok")?;
     }
@@ -109,7 +109,7 @@ fn a_separate_console_without_a_token_serves_and_warns_of_a_proxy() -> Result<()
 
 #[test]
 fn an_embedded_console_takes_an_empty_token_for_none() -> Result<()> {
-    let (_folder, server, console) = start_embedded("", Some(""))?;
+    let (server, console) = start_embedded("", Some(""))?;
     create_local_znode(&server)?;
     check_local_access(&Tab::new(console, "localhost", "").open()?, "NoAuth")
 }
@@ -117,12 +117,12 @@ fn an_embedded_console_takes_an_empty_token_for_none() -> Result<()> {
 #[test]
 fn an_embedded_console_allows_host_names_only_with_a_token() -> Result<()> {
     let hosts = "rookeeper.consoleAllowHosts=a.example,b.example";
-    let (folder, _server, console) = start_embedded(hosts, Some(TOKEN))?;
-    let (_nginx, [_, (proxy, _), ..]) = start_nginx(folder.path(), console)?;
+    let (server, console) = start_embedded(hosts, Some(TOKEN))?;
+    let (_nginx, [_, (proxy, _), ..]) = start_nginx(server.folder(), console)?;
     Tab::new(proxy, "b.example", TOKEN).open()?;
     ensure!(Tab::new(proxy, "b.example", "").outcome("open", &json!({}))? == "Token");
     ensure!(Tab::new(proxy, "c.example", TOKEN).send("open", 2, "{}")?.status == 403);
 
-    let (_folder, server) = start(Kind::rookeeper(), &format!("{hosts} rookeeper.consolePort=0"))?;
+    let server = start(Kind::rookeeper(), &format!("{hosts} rookeeper.consolePort=0"))?;
     server.wait_for_log("consoleAllowHosts needs an access token")
 }

@@ -11,8 +11,7 @@ use crate::support::{DEADLINE, create_children};
 
 /// Runs a test with two tabs, on a tree in which `/locks` has this many children.
 fn with_locks(count: usize, test: impl FnOnce(&Tab, &Tab) -> Result<()>) -> Result<()> {
-    let (_folder, server, console) =
-        start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
+    let (server, console) = start_embedded("rookeeper.memoryLimit=256m forceSync=no", None)?;
     create_children(&mut Session::open(server.addr(), 40_000)?, "/locks", count, 10)?;
 
     let open = || Tab::new(console, "localhost", "").open();

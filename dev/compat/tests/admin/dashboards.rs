@@ -11,7 +11,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{ChildProcess, Kind, ports, process, wait_until, workspace};
+use compat::{ChildProcess, Kind, Runner, ports, process, wait_until, workspace};
 use serde_json::Value;
 use wire::CreateMode;
 
@@ -121,7 +121,7 @@ fn without_threshold(rule: &Value) -> Result<String> {
 
 /// Three members with a TLS port, for the alert on certificates.
 fn start_members(folder: &Path) -> Result<Ensemble> {
-    let mut certs = Command::new(workspace::binary());
+    let mut certs = Runner::rookeeper();
     certs.args(["certs", "--member", "localhost"]).current_dir(folder);
     process::run_quiet(&mut certs, DEADLINE)?;
     let limits = limits_line(folder, "closed path=/closed deny")?;
@@ -204,7 +204,7 @@ fn names_in_3_10(page: &str) -> BTreeSet<String> {
 /// C-251
 #[test]
 fn the_manuals_rule_renames_exactly_the_counters() -> Result<()> {
-    let (folder, server) = start(Kind::rookeeper(), &(prometheus_lines() + " enforceQuota=true"))?;
+    let server = start(Kind::rookeeper(), &(prometheus_lines() + " enforceQuota=true"))?;
 
     // One counter exists only after a quota has refused a write.
     let mut session = Session::open(server.addr(), 30_000)?;
@@ -223,9 +223,9 @@ fn the_manuals_rule_renames_exactly_the_counters() -> Result<()> {
     let target = address(&server, "metricsProvider.httpPort")?.to_string();
     let job = job.context("the manual has no job")?.replace("zoo1:7000", &target);
     let config = format!("global: {{scrape_interval: 1s}}\nscrape_configs:{job}");
-    fs::write(folder.path().join("prometheus.yml"), config)?;
+    fs::write(server.folder().join("prometheus.yml"), config)?;
 
-    let prometheus = Prometheus::start_in(folder.path())?;
+    let prometheus = Prometheus::start_in(server.folder())?;
     wait_until("the server is scraped", DEADLINE, || prometheus.has_data("up == 1"))?;
     let stored = prometheus.get("label/__name__/values")?;
     let mut stored =

@@ -2,17 +2,17 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Server, Settings, workspace};
+use compat::{JAVA, Kind, Runner, Server, Settings};
 use serde_json::Value;
 use wire::CreateMode;
 
-fn rookeeper(folder: &Path, words: &str) -> Command {
-    let mut command = Command::new(workspace::binary());
+fn rookeeper(folder: &Path, words: &str) -> Runner {
+    let mut command = Runner::rookeeper();
     command.current_dir(folder).args(words.split(' '));
     command
 }

@@ -8,7 +8,6 @@ use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, create_body, encoded, watch_body};
 use compat::{Kind, Server, wait_until};
 use serde_json::json;
-use tempfile::TempDir;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode};
 
 use crate::console_api::{Tab, start_embedded};
@@ -38,8 +37,7 @@ fn ask(server: &Server, op: OpCode, body: &[u8], count: usize) -> Result<Session
 
 #[test]
 fn replies_fit_beside_a_full_tree() -> Result<()> {
-    let (_folder, server, console) =
-        start_embedded(&format!("rookeeper.memoryLimit=128m {LINES}"), None)?;
+    let (server, console) = start_embedded(&format!("rookeeper.memoryLimit=128m {LINES}"), None)?;
     let (mut session, path) = (open(&server)?, watch_body("/a", false));
     create_children(&mut session, "/a", 234, 60_000)?;
     session.set_data("/a", &vec![0; 1_000_000])?;
@@ -69,19 +67,20 @@ fn replies_fit_beside_a_full_tree() -> Result<()> {
 }
 
 /// Starts a server with 32 MiB on a tree of this size.
-fn start_with_tree(megabytes: usize) -> Result<(TempDir, Server)> {
-    let (folder, server) = start(Kind::rookeeper(), LINES)?;
+fn start_with_tree(megabytes: usize) -> Result<Server> {
+    let mut server = start(Kind::rookeeper(), LINES)?;
     add_megabytes(&mut open(&server)?, megabytes)?;
-    drop(server);
-    let settings = settings(folder.path(), &format!("rookeeper.memoryLimit=32m {LINES}"));
-    Ok((folder, Server::start(Kind::rookeeper(), &settings)?))
+
+    let lines = format!("rookeeper.memoryLimit=32m {LINES}");
+    server.respawn_with(|old| settings(&old.folder, &lines))?;
+    server.wait_until_ready()?;
+    Ok(server)
 }
 
 #[test]
 fn connections_their_input_and_their_lists_fit() -> Result<()> {
     let count_max = raise_file_limit(12_000)?;
-    let (_folder, server) =
-        start(Kind::rookeeper(), &format!("rookeeper.memoryLimit=32m {LINES}"))?;
+    let server = start(Kind::rookeeper(), &format!("rookeeper.memoryLimit=32m {LINES}"))?;
     add_megabytes(&mut open(&server)?, 8)?;
     let words = [("cons", connect(server.addr())?), ("stat", connect(server.addr())?)];
     let mut sessions: Vec<_> = iter::from_fn(|| open(&server).ok()).take(count_max).collect();
@@ -111,7 +110,7 @@ fn connections_their_input_and_their_lists_fit() -> Result<()> {
 
 #[test]
 fn a_server_without_free_memory_admits_its_guaranteed_clients() -> Result<()> {
-    let (_folder, server) = start_with_tree(32)?;
+    let server = start_with_tree(32)?;
     let first = open(&server)?;
     // One session has written the tree.
     (2..2048).try_for_each(|_| open(&server).map(drop))?;

@@ -1,12 +1,11 @@
 //! The limits of an HTTP port (C-106), and HTTPS.
 
 use std::io::{Read, Write};
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::http::Reply;
-use compat::{Kind, Server, process, wait_until, workspace};
+use compat::{Kind, Runner, Server, process, wait_until};
 use tls::rustls::StreamOwned;
 use tls::{Context, Purpose};
 use wire::CreateMode;
@@ -24,7 +23,7 @@ fn send_raw(mut stream: impl Read + Write, line: &str, headers: &str) -> Result<
 
 #[test]
 fn a_connection_is_kept_alive_and_bad_requests_are_refused() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "admin.commandURL=/commands/")?;
+    let server = start(Kind::rookeeper(), "admin.commandURL=/commands/")?;
     let mut socket = connect_admin(&server)?;
     for _ in 0..2 {
         socket.write_all(b"GET /commands/ruok HTTP/1.1\r\nHost: x\r\n\r\n")?;
@@ -43,7 +42,7 @@ fn a_connection_is_kept_alive_and_bad_requests_are_refused() -> Result<()> {
 
 #[test]
 fn idle_and_stalled_connections_are_closed() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "admin.idleTimeout=500")?;
+    let server = start(Kind::rookeeper(), "admin.idleTimeout=500")?;
     let mut session = Session::open(server.addr(), 30_000)?;
     for n in 0..16 {
         session.create(&format!("/{n}"), &vec![0; 1_000_000], CreateMode::Persistent)?;
@@ -74,7 +73,7 @@ fn idle_and_stalled_connections_are_closed() -> Result<()> {
 
 #[test]
 fn too_many_connections_close_the_oldest() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "admin.idleTimeout=600000")?;
+    let server = start(Kind::rookeeper(), "admin.idleTimeout=600000")?;
     let mut idle = (0..70).map(|_| connect_admin(&server)).collect::<Result<Vec<_>>>()?;
     ensure!(command(&server, "ruok")?.status == 200);
     ensure!(idle[0].read(&mut [0])? == 0);
@@ -84,7 +83,7 @@ fn too_many_connections_close_the_oldest() -> Result<()> {
 #[test]
 fn https_uses_the_quorum_stores_and_can_require_a_certificate() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut certs = Command::new(workspace::binary());
+    let mut certs = Runner::rookeeper();
     process::run_quiet(
         certs.args(["certs", "--member", "localhost"]).current_dir(folder.path()),
         DEADLINE,

@@ -3,7 +3,6 @@
 use anyhow::Result;
 use compat::client::{Session, create_body, encoded, multi_body, watch_body};
 use compat::{Kind, Server};
-use tempfile::TempDir;
 use wire::CreateMode::{Persistent, PersistentSequential};
 use wire::OpCode;
 use wire::keeper::{FEATURE_FLAGS, SubtreeRequest};
@@ -14,7 +13,7 @@ const EVENT: &str = "large child list";
 const METRIC: &str = "rookeeper_large_child_lists_total";
 const THRESHOLD_BYTES: usize = 768 << 10;
 
-fn start_server() -> Result<(TempDir, Server)> {
+fn start_server() -> Result<Server> {
     start(Kind::rookeeper(), &format!("rookeeper.keeperExtensions=true {}", prometheus_lines()))
 }
 
@@ -47,7 +46,7 @@ fn multi_read_body(path: &str) -> Vec<u8> {
 
 #[test]
 fn many_reads_of_a_large_list_log_one_line_and_a_shorter_list_logs_none() -> Result<()> {
-    let (_folder, mut server) = start_server()?;
+    let mut server = start_server()?;
     let mut session = Session::open(server.addr(), 30_000)?;
     create_list(&mut session, "/below", THRESHOLD_BYTES - 1)?;
     create_list(&mut session, "/a\"b", THRESHOLD_BYTES)?;
@@ -75,7 +74,7 @@ fn many_reads_of_a_large_list_log_one_line_and_a_shorter_list_logs_none() -> Res
 
 #[test]
 fn every_kind_of_list_is_counted_from_the_threshold() -> Result<()> {
-    let (_folder, server) = start_server()?;
+    let server = start_server()?;
     let mut plain = Session::open(server.addr(), 30_000)?;
     let mut keeper = Session::open(server.addr(), 30_000)?;
     // This first read selects Keeper's form of multiRead.

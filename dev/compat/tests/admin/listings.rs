@@ -14,7 +14,7 @@ use crate::support::{call_all, command, connect, create_children, start};
 #[test]
 fn long_lists_are_complete_and_omit_a_closed_connection() -> Result<()> {
     const COUNT: usize = 3000;
-    let (_folder, server) = start(Kind::rookeeper(), "forceSync=no")?;
+    let server = start(Kind::rookeeper(), "forceSync=no")?;
     let (mut owner, mut leaver) = (open(&server)?, open(&server)?);
     let paths = |name: &'static str| (0..COUNT).map(move |n| format!("/{name}{n}"));
     let creates = paths("kept").map(|path| create_body(&path, None, CreateMode::Ephemeral));
@@ -40,7 +40,7 @@ fn long_lists_are_complete_and_omit_a_closed_connection() -> Result<()> {
 
 #[test]
 fn a_multi_read_repeats_each_list_that_it_names_again() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "forceSync=no")?;
+    let server = start(Kind::rookeeper(), "forceSync=no")?;
     let mut session = open(&server)?;
     create_children(&mut session, "/a", 20, 3)?;
     create_children(&mut session, "/b", 30, 3)?;

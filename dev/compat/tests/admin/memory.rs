@@ -3,11 +3,10 @@
 
 use std::io::Write;
 use std::net::TcpStream;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::client::{Session, create_body, encoded, watch_body};
-use compat::{Kind, Server, wait_until, workspace};
+use compat::{Kind, Runner, Server, wait_until};
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, Text};
 
 use crate::support::{
@@ -20,7 +19,7 @@ const UNLIMITED: &str = "forceSync=no admin.rateLimiterIntervalInMS=0";
 
 fn within_limit(lines: &str, test: impl FnOnce(&Server, &mut Session) -> Result<()>) -> Result<()> {
     let lines = format!("rookeeper.memoryLimit=64m {UNLIMITED} {lines}");
-    let (_folder, server) = start(Kind::rookeeper(), &lines)?;
+    let server = start(Kind::rookeeper(), &lines)?;
     test(&server, &mut open(&server)?)?;
     server.check_peak(64)
 }
@@ -56,7 +55,7 @@ fn check_listings(server: &Server, fits: bool) -> Result<()> {
         ensure!(json.status == if fits { 200 } else { 500 }, "{name}");
     }
     let arguments = ["4lw", "wchc", "--server", &server.addr().to_string()];
-    let output = Command::new(workspace::binary()).args(arguments).output()?;
+    let output = Runner::rookeeper().args(arguments).output()?;
     ensure!(output.status.code() == Some((!fits).into()), "{}", output.status);
     ensure!(output.stdout.len() > ANSWER_BYTES_MAX / 2 && output.stderr.is_empty() == fits);
     Ok(())
@@ -87,7 +86,7 @@ fn lists_of_watches_and_ephemerals_are_limited_and_their_session_closes() -> Res
 /// This server has 256 MiB, because the kernel could buffer a whole answer of 4 MiB.
 #[test]
 fn unread_answers_share_a_budget() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "rookeeper.memoryLimit=256m forceSync=no")?;
+    let server = start(Kind::rookeeper(), "rookeeper.memoryLimit=256m forceSync=no")?;
     let mut session = open(&server)?;
     session.create(&long_parent(), b"", CreateMode::Persistent)?;
     add_ephemerals(&mut session, 0..256)?;
@@ -133,14 +132,14 @@ fn lists_of_children_and_multi_reads_are_limited() -> Result<()> {
 
 #[test]
 fn containers_with_long_paths_are_reaped_in_batches() -> Result<()> {
-    let (folder, server) = start(Kind::rookeeper(), UNLIMITED)?;
+    let mut server = start(Kind::rookeeper(), UNLIMITED)?;
     let (mut session, parent) = (open(&server)?, long_parent());
     session.create(&parent, b"", CreateMode::Persistent)?;
     let create = |n| create_body(&format!("{parent}/{n}"), None, CreateMode::Container);
     call_all(&mut session, OpCode::CreateContainer, (0..1200).map(create))?;
-    drop(server);
+    server.kill9()?;
     // After the restart, all containers are due at once.
-    let settings = settings(folder.path(), "rookeeper.memoryLimit=64m forceSync=no")
+    let settings = settings(server.folder(), "rookeeper.memoryLimit=64m forceSync=no")
         .property("znode.container.checkIntervalMs=200")
         .property("znode.container.maxNeverUsedIntervalMs=1");
     let server = Server::start(Kind::rookeeper(), &settings)?;
@@ -173,7 +172,7 @@ pub fn add_megabytes(session: &mut Session, count: usize) -> Result<()> {
 
 #[test]
 fn a_restore_that_does_not_fit_is_refused() -> Result<()> {
-    let (_folder, source) =
+    let source =
         start(Kind::rookeeper(), &format!("{UNLIMITED} snapshot.compression.method=snappy"))?;
     let grow = |megabytes| -> Result<Vec<u8>> {
         add_megabytes(&mut open(&source)?, megabytes)?;
@@ -195,12 +194,12 @@ fn a_restore_that_does_not_fit_is_refused() -> Result<()> {
 #[test]
 fn a_full_server_disconnects_the_clients_with_the_most_watches() -> Result<()> {
     const ZNODES: usize = 8192;
-    let (folder, server) = start(Kind::rookeeper(), UNLIMITED)?;
+    let mut server = start(Kind::rookeeper(), UNLIMITED)?;
     create_children(&mut open(&server)?, "/w", ZNODES, 1)?;
     add_megabytes(&mut open(&server)?, 30)?;
-    drop(server);
+    server.kill9()?;
     let server =
-        Server::start(Kind::rookeeper(), &settings(folder.path(), "rookeeper.memoryLimit=32m"))?;
+        Server::start(Kind::rookeeper(), &settings(server.folder(), "rookeeper.memoryLimit=32m"))?;
     let paths: Vec<Text<'_>> = (0..ZNODES).map(|n| format!("/w/{n}").into()).collect();
     let set_watches = [encoded(&i64::MAX), encoded(&paths), encoded(&0), encoded(&0)].concat();
     let mut watchers = (0..64).map(|_| open(&server)).collect::<Result<Vec<_>>>()?;

@@ -217,7 +217,7 @@ fn ensure_dashboard_10465_is_served(leader: &Server) -> Result<()> {
 /// C-117, C-119
 #[test]
 fn requests_are_counted_timed_and_attributed() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), &prometheus_lines())?;
+    let server = start(Kind::rookeeper(), &prometheus_lines())?;
     let (mut session, path) = (Session::open(server.addr(), 30_000)?, "/a\"b\\c");
     session.create(path, b"", CreateMode::Persistent)?;
     (0..3).try_for_each(|_| session.get_data(path, false).map(drop))?;

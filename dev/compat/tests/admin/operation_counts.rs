@@ -143,8 +143,7 @@ fn final_counts(server: &Server, runs: u64) -> Result<Counts> {
 
 /// The counts after the requests, after a restart that replays them, and after `srst`.
 fn standalone_counts(kind: Kind) -> Result<[Counts; 3]> {
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(kind, &settings(folder.path()))?;
+    let mut server = Server::temporary(kind, settings)?;
     send_requests(&server, "/a")?;
     let after_requests = final_counts(&server, 1)?;
 
@@ -190,7 +189,7 @@ fn each_member_counts_as_in_3_10() -> Result<()> {
 
 #[test]
 fn monitor_and_prometheus_have_the_counts_of_mntr() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), &prometheus_lines())?;
+    let server = start(Kind::rookeeper(), &prometheus_lines())?;
     let mut session = Session::open(server.addr(), 40_000)?;
     session.create("/a", b"", CreateMode::Persistent)?;
     ensure!(session.create("/a", b"", CreateMode::Persistent).is_err());

@@ -10,7 +10,6 @@ use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, encoded};
 use compat::slow_disk::{STALL_FILE, with_fsync_delay};
 use compat::{Kind, Server, wait_until};
-use tempfile::TempDir;
 use wire::CreateMode::{Ephemeral, Persistent};
 use wire::{OpCode, SetDataRequest};
 
@@ -18,12 +17,11 @@ use crate::support::{DEADLINE, settings};
 
 const LIMIT_MIB: u64 = 64;
 
-fn start() -> Result<(TempDir, Server)> {
-    let folder = tempfile::tempdir()?;
+fn start() -> Result<Server> {
     let lines = format!("rookeeper.memoryLimit={LIMIT_MIB}m maxClientCnxns=0");
-    let settings = with_fsync_delay(settings(folder.path(), &lines), 20_000);
-    let server = Server::start(Kind::rookeeper(), &settings)?;
-    Ok((folder, server))
+    Server::temporary(Kind::rookeeper(), |folder| {
+        with_fsync_delay(settings(folder, &lines), 20_000)
+    })
 }
 
 /// Opens the sessions side by side, since each waits for the slow disk.
@@ -38,7 +36,7 @@ fn open_many(server: &Server, count: usize) -> Result<Vec<Session>> {
 
 #[test]
 fn a_frozen_holder_loses_its_lock_while_others_overload_the_server() -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut observer = Session::open(server.addr(), 40_000)?;
     observer.create("/data", b"", Persistent)?;
     let writers = open_many(&server, 100)?;
@@ -65,12 +63,12 @@ fn a_frozen_holder_loses_its_lock_while_others_overload_the_server() -> Result<(
 
 #[test]
 fn a_stalled_disk_bounds_large_writes_and_leaves_readers_alone() -> Result<()> {
-    let (folder, server) = start()?;
+    let server = start()?;
     let mut reader = Session::open(server.addr(), 40_000)?;
     reader.create("/data", b"", Persistent)?;
     raise_file_limit(0)?;
     let mut writers = open_many(&server, 900)?;
-    fs::write(folder.path().join(STALL_FILE), "")?;
+    fs::write(server.folder().join(STALL_FILE), "")?;
 
     // Each fits the buffers of its socket and one read, and together they exceed the memory.
     let data = vec![7; 60_000];
@@ -83,7 +81,7 @@ fn a_stalled_disk_bounds_large_writes_and_leaves_readers_alone() -> Result<()> {
     wait_until("requests are in flight", DEADLINE, is_loaded)?;
     ensure!(reader.exists("/data", false)?.is_some());
 
-    fs::remove_file(folder.path().join(STALL_FILE))?;
+    fs::remove_file(server.folder().join(STALL_FILE))?;
     writers.iter_mut().try_for_each(|writer| writer.reply()?.into_body().map(drop))?;
     server.check_peak(LIMIT_MIB)
 }

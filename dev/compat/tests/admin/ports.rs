@@ -1,10 +1,9 @@
 //! Which HTTP ports a server opens.
 
 use std::net::TcpListener;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use compat::{ChildProcess, Kind, Server, ports, wait_until, workspace};
+use compat::{ChildProcess, Kind, Runner, Server, ports, wait_until};
 
 use crate::support::{DEADLINE, address, command, connect, get, prometheus_lines, settings};
 
@@ -53,14 +52,14 @@ fn a_server_without_a_file_and_a_local_ensemble_open_guarded_ports() -> Result<(
         ("admin.serverPort=0", 200),
         ("rookeeper.adminCheckHost=false", 200),
     ] {
-        let mut server = Command::new(workspace::binary());
+        let mut server = Runner::rookeeper();
         server.args(["server", &format!("-Dzookeeper.{property}"), "0"]);
         let mut server = ChildProcess::start(server.arg(folder.path().join("data")))?;
         ensure!(status_under_other_name(&mut server)? == status, "{property}");
     }
 
     let port = ports::free_with(2, &[707, 1707]).to_string();
-    let mut ensemble = Command::new(workspace::binary());
+    let mut ensemble = Runner::rookeeper();
     ensemble.args(["ensemble", "--servers", "2", "--port", &port, "--dir"]).arg(folder.path());
     let mut ensemble = ChildProcess::start(&mut ensemble)?;
     for _ in 0..2 {

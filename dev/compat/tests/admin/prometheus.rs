@@ -85,7 +85,7 @@ fn the_page_has_javas_series_in_every_role_and_without_a_quorum() -> Result<()> 
 #[test]
 fn values_follow_the_server_and_names_select_them() -> Result<()> {
     let lines = prometheus_lines() + " metricsProvider.exportJvmInfo=false";
-    let (_folder, server) = start(Kind::rookeeper(), &lines)?;
+    let server = start(Kind::rookeeper(), &lines)?;
     let samples = |query: &str| -> Result<Vec<String>> {
         let page = scrape(&server, &format!("GET /metrics?{query}"))?;
         ensure!(page.header("content-type") == Some("text/plain; version=0.0.4; charset=utf-8"));

@@ -1,10 +1,8 @@
 //! How a server gets out of low memory, and what it shows and refuses meanwhile (C-042).
 
-use std::process::Command;
-
 use anyhow::{Result, ensure};
 use compat::client::{Session, create_body, encoded};
-use compat::{Kind, Server, wait_until, workspace};
+use compat::{Kind, Runner, Server, wait_until};
 use wire::CreateMode::{Persistent, PersistentSequential};
 use wire::{DeleteRequest, ErrorCode, OpCode, SetDataRequest};
 
@@ -21,7 +19,7 @@ fn set_body(path: &str, bytes: usize) -> Vec<u8> {
 /// Every tenth value keeps its size, and so keeps the pages of the others resident.
 #[test]
 fn values_that_grow_leave_no_lasting_holes() -> Result<()> {
-    let (_folder, server) = start(Kind::rookeeper(), "rookeeper.memoryLimit=128m forceSync=no")?;
+    let server = start(Kind::rookeeper(), "rookeeper.memoryLimit=128m forceSync=no")?;
     let mut session = Session::open(server.addr(), 40_000)?;
     let paths: Vec<String> = (0..88_000).map(|number| format!("/{number}")).collect();
     let creates = paths.iter().map(|path| create_body(path, Some(&[7; 516]), Persistent));
@@ -104,7 +102,7 @@ fn a_refusal_also_takes_the_writes_in_the_socket_along() -> Result<()> {
 
 fn run_doctor(server: &Server) -> Result<(Option<i32>, String)> {
     let config = server.settings().folder.join("zoo.cfg");
-    let output = Command::new(workspace::binary()).arg("doctor").arg(config).output()?;
+    let output = Runner::rookeeper().arg("doctor").arg(config).output()?;
     Ok((output.status.code(), String::from_utf8(output.stdout)?))
 }
 

@@ -48,11 +48,10 @@ pub fn limits_line(folder: &Path, rules: &str) -> Result<String> {
     Ok(format!("rookeeper.limitsFile={}", path.display()))
 }
 
-pub fn start(kind: Kind, lines: &str) -> Result<(TempDir, Server)> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(kind, &settings(folder.path(), lines))?;
+pub fn start(kind: Kind, lines: &str) -> Result<Server> {
+    let server = Server::temporary(kind, |folder| settings(folder, lines))?;
     wait_for_admin(&server)?;
-    Ok((folder, server))
+    Ok(server)
 }
 
 /// Starts a leader, a follower and an observer, and waits for their admin servers.
