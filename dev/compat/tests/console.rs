@@ -46,8 +46,7 @@ fn console_is_guarded() -> Result<()> {
 
 #[test]
 fn console_shows_and_edits_the_data_of_applications() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
+    let mut server = Server::plain(Kind::rookeeper())?;
     run("znodes.js", &[server.addr().to_string()], &mut server, 11)
 }
 
@@ -132,8 +131,7 @@ fn check_pages(kind: Kind) -> Result<()> {
 }
 
 fn check_space(kind: Kind) -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(kind, &Settings::new(folder.path()))?;
+    let mut server = Server::plain(kind)?;
     run("space.js", &[server.addr().to_string()], &mut server, 7)
 }
 
