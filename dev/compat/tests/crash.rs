@@ -143,8 +143,7 @@ fn check_follower_acks(force_sync: &str) -> Result<()> {
 
 /// Traces a standalone server under load and checks the trace.
 fn trace(force_sync: &str, singly: usize, pipelined: usize) -> Result<TraceReport> {
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(Kind::rookeeper(), &traced(folder.path(), force_sync))?;
+    let mut server = Server::temporary(Kind::rookeeper(), |folder| traced(folder, force_sync))?;
     write(server.addr(), singly, pipelined)?;
     findings(&mut server, AckRecipient::Clients)
 }
