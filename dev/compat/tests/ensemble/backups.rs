@@ -2,14 +2,14 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Server, Settings, ours, ports, wait_until, workspace};
+use compat::{JAVA, Kind, Runner, Server, Settings, ours, ports, wait_until};
 use wire::CreateMode;
 
 use crate::TIMEOUT;
@@ -17,7 +17,7 @@ use crate::restores::create;
 
 /// Runs `rookeeper` in `folder`, and returns its stderr.
 fn run(folder: &Path, words: &str) -> Result<String> {
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     let output = command.current_dir(folder).args(words.split(' ')).output()?;
     let stderr = String::from_utf8(output.stderr)?;
     ensure!(output.status.success(), "rookeeper {words}: {stderr}");
@@ -127,11 +127,11 @@ fn a_restored_leader_resyncs_an_old_java_member() -> Result<()> {
 
 /// Pipes a backup with these arguments into a restore, and checks the result with a server.
 fn check_pipe(folder: &Path, source: &str, name: &str) -> Result<()> {
-    let mut backup = Command::new(workspace::binary());
+    let mut backup = Runner::rookeeper();
     backup.current_dir(folder).args(["backup", "-"]).args(source.split(' '));
     let mut backup = backup.stdout(Stdio::piped()).spawn()?;
     let settings = Settings::new(folder.join(name));
-    let mut restore = Command::new(workspace::binary());
+    let mut restore = Runner::rookeeper();
     restore.args(["restore", "-", "--data-dir"]).arg(&settings.data_dir);
     let restored = restore.stdin(backup.stdout.take().expect("stdout is piped")).status()?;
     ensure!(backup.wait()?.success() && restored.success(), "{source}");

@@ -116,9 +116,8 @@ fn clickhouse_features_survive_kills_and_java_replays_the_log() -> Result<()> {
 
 /// Inserts and scans rows, and returns the number of requests that the server has received.
 fn count_requests(settings: fn(&Path) -> Settings, rows: u64) -> Result<i64> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(Kind::rookeeper(), &settings(folder.path()))?;
-    let mut client = start_clickhouse(&server.addr().to_string(), folder.path(), "")?;
+    let server = Server::temporary(Kind::rookeeper(), settings)?;
+    let mut client = start_clickhouse(&server.addr().to_string(), server.folder(), "")?;
     for first in (0..rows).step_by(5000) {
         client
             .call(&format!("INSERT INTO db.map SELECT number, 'v' FROM numbers({first}, 5000)"))?;
@@ -141,10 +140,9 @@ fn keeper_map_needs_a_request_per_row_only_without_the_extensions() -> Result<()
 
 #[test]
 fn client_that_asks_for_compression_falls_back_with_one_session() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(Kind::rookeeper(), &with_extensions(folder.path()))?;
+    let server = Server::temporary(Kind::rookeeper(), with_extensions)?;
     let settings = "<use_compression>true</use_compression>";
-    let mut client = start_clickhouse(&server.addr().to_string(), folder.path(), settings)?;
+    let mut client = start_clickhouse(&server.addr().to_string(), server.folder(), settings)?;
     check_features(&mut client, 1)?;
     ensure!(server.metric("zk_global_sessions")? == 1, "{}", server.log_tail());
     client.shutdown()

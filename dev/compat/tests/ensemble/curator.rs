@@ -10,8 +10,7 @@ use wire::CreateMode;
 
 #[test]
 fn the_curator_load_reports_a_disconnect_and_lost_and_doubled_writes() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(Kind::under_test(), &Settings::new(folder.path()))?;
+    let mut server = Server::plain(Kind::under_test())?;
     let load = CuratorLoad::start(&[server.addr()])?;
     let mut session = Session::open(server.addr(), 30_000)?;
     let names = session.children("/curator-load/0", false)?;

@@ -3,13 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdout, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
-use compat::{Kind, Release, Status, four_letter_word, load, ours, ports, retry, workspace};
+use compat::{
+    Kind, Release, Runner, Status, four_letter_word, load, ours, ports, retry, workspace,
+};
 use rustix::process::{Pid, Signal, kill_process};
 use wire::CreateMode;
 
@@ -42,7 +44,7 @@ fn spawn_ensemble(
     folder: &std::path::Path,
     with_java: bool,
 ) -> Result<(Terminal, BufReader<ChildStdout>)> {
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(["ensemble", "--observers", "1", "--port", &port.to_string(), "--dir"]);
     command.arg(folder);
     if with_java {

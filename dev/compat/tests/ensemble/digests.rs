@@ -2,12 +2,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
-use compat::{Kind, Release, Server, Settings, ours, retry, workspace};
+use compat::{Kind, Release, Runner, Server, Settings, ours, retry};
 use rustix::process::Signal;
 
 use crate::restores::{copy_data, create, create_logged, rookeeper};
@@ -87,7 +87,7 @@ fn check_restores_from_different_archives(leader: Kind, property: &str) -> Resul
     let settings = |folder: &Path| Settings::new(folder).property(property);
     let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).settings(settings).start()?;
     let run = |words: String| {
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         let output = command.current_dir(&folder).args(words.split(' ')).output()?;
         ensure!(output.status.success(), "rookeeper {words}: {output:?}");
         Ok(())
@@ -167,7 +167,7 @@ fn a_fuzzy_snapshot_from_java_raises_no_alarm() -> Result<()> {
     ensemble.wait_for_write(leader)?;
     let address = ensemble.addr(leader);
     let bench = |arguments: &[&str]| {
-        let mut bench = Command::new(workspace::binary());
+        let mut bench = Runner::rookeeper();
         bench.arg("bench").args(arguments).args(["--keys", "20000", "--server"]);
         bench.arg(address.to_string()).stderr(Stdio::null());
         bench

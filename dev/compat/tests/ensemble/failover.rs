@@ -4,13 +4,12 @@
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Change, Ensemble, Id};
 use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::{Kind, Release, Server, Settings, ours, ports, process, wait_until, workspace};
+use compat::{Kind, Release, Runner, Server, Settings, ours, ports, process, wait_until};
 use rustix::process::Signal;
 use server::capture::{self, Message, MessageBody};
 use wire::CreateMode;
@@ -30,7 +29,7 @@ pub fn settings(folder: &Path) -> Settings {
 
 /// Makes a voter the leader.
 fn transfer_leader(ensemble: &Ensemble, successor: Id) -> Result<()> {
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(["cluster", "transfer-leader", &successor.to_string()]);
     let status = process::run(command.args(["--server", &ensemble.connect_string()]), TIMEOUT)?;
     ensure!(status.success(), "transfer-leader: {status}");

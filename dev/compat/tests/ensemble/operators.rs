@@ -1,17 +1,16 @@
 //! `rookeeper sessions` beside a Java member.
 
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
-use compat::{Kind, Release, load, workspace};
+use compat::{Kind, Release, Runner, load};
 use serde_json::Value;
 use wire::CreateMode;
 
 fn sessions(ensemble: &Ensemble, arguments: &[&str], exit_code: i32) -> Result<Value> {
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.arg("sessions").args(arguments).args(["--json", "--timeout", "30", "--server"]);
     let output = command.arg(ensemble.connect_string()).output()?;
     ensure!(output.status.code() == Some(exit_code), "{output:?}");

@@ -1,13 +1,13 @@
 //! What `rookeeper status` says after data was lost or given up, and whether its advice works.
 
 use std::fs;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use anyhow::{Context, Result, bail, ensure};
 use compat::client::{Session, encoded};
 use compat::ensemble::{Ensemble, Id};
 use compat::strace::traced;
-use compat::{JAVA, Kind, Server, load, ours, wait_until, workspace};
+use compat::{JAVA, Kind, Runner, Server, load, ours, wait_until};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode, SetDataRequest};
 
@@ -18,7 +18,7 @@ use crate::{TIMEOUT, names};
 fn wait_for_status(ensemble: &Ensemble, text: &str) -> Result<(Output, String)> {
     let mut last = None;
     let waited = wait_until(&format!("status says `{text}`"), TIMEOUT, || {
-        let mut status = Command::new(workspace::binary());
+        let mut status = Runner::rookeeper();
         let output = status.args(["status", "--server", &ensemble.connect_string()]).output()?;
         let printed = String::from_utf8(output.stdout.clone())?;
         Ok(last.insert((output, printed)).1.contains(text))
@@ -203,8 +203,7 @@ fn an_apache_member_gets_a_diff_across_the_restart_of_the_others() -> Result<()>
 /// C-141
 #[test]
 fn a_server_starts_after_a_job_has_emptied_its_open_log() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(Kind::under_test(), &load::settings(folder.path()))?;
+    let mut server = Server::temporary(Kind::under_test(), load::settings)?;
     let mut session = Session::open(server.addr(), 30_000)?;
     session.create("/before", b"", CreateMode::Persistent)?;
     let log = names(&server.files(), "log.")?.pop().context("there is no log")?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
-use compat::{Server, ours, wait_until, workspace};
+use compat::{Runner, Server, ours, wait_until};
 use wire::CreateMode;
 
 use crate::{TIMEOUT, names};
@@ -39,7 +39,7 @@ pub fn copy_data(from: &Path, to: &Path) -> Result<()> {
 
 pub fn rookeeper(arguments: &[&str], server: &Server) -> Result<Output> {
     let config = server.settings().folder.join("zoo.cfg");
-    Ok(Command::new(workspace::binary()).args(arguments).arg(config).output()?)
+    Ok(Runner::rookeeper().args(arguments).arg(config).output()?)
 }
 
 /// Member 3 has seen three more epochs than the data that members 1 and 2 get back.

@@ -43,11 +43,10 @@ fn server_with_corrupt_log_resyncs_by_snapshot() -> Result<()> {
 /// but keeps its old files.
 #[test]
 fn former_standalone_server_keeps_its_old_files() -> Result<()> {
-    let alone = tempfile::tempdir()?;
-    let server = Server::start(Kind::under_test(), &load::settings(alone.path()))?;
+    let mut server = Server::temporary(Kind::under_test(), load::settings)?;
     Session::open(server.addr(), 30_000)?.create("/mine", b"1", CreateMode::Persistent)?;
     let written = server.files();
-    drop(server);
+    server.kill9()?;
     let log = names(&written, "log.")?.pop().context("the standalone server wrote no log")?;
     let folder = check_resync(|files| {
         fs::remove_dir_all(files)?;

@@ -3,14 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use base::{Prng, Zxid};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::load::observed::{self, ObservedNode, ObservedTree};
-use compat::{JAVA, Server, Settings, ours, workspace};
+use compat::{JAVA, Runner, Server, Settings, ours, workspace};
 use wire::{
     Acl, CreateMode, CreateRequest, DeleteRequest, Id, OpCode, Perms, SetAclRequest,
     SetDataRequest, WriteRequest,
@@ -47,8 +46,7 @@ fn undo_restores_recorded_trees_across_elections() -> Result<()> {
 /// The writes are pipelined, so they continue during Java's snapshots.
 #[test]
 fn undo_restores_recorded_trees_on_apache_zookeeper() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(JAVA, &settings(folder.path()))?;
+    let mut server = Server::temporary(JAVA, settings)?;
     let mut workload = Workload::new()?;
     for round in 0..ROUNDS {
         workload.run_round(&server)?;
@@ -138,7 +136,7 @@ impl Workload {
         while !self.recorded.is_empty() {
             let (zxid, then) = self.recorded.swap_remove(self.prng.pick(self.recorded.len()));
             let (owner, before) = (self.write(server)?, observed::read(server.addr())?);
-            let mut undo = Command::new(workspace::binary());
+            let mut undo = Runner::rookeeper();
             undo.args(["undo", "/", "--prune", "--yes", "--full-speed", "--to", &zxid.to_string()]);
             undo.args(["--server", &server.addr().to_string(), "--data-dir"])
                 .arg(server.data_dir());

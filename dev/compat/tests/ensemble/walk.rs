@@ -7,12 +7,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use base::Prng;
 use compat::ensemble::{Change, Ensemble, Id};
-use compat::{JAVA, Kind, workspace};
+use compat::{JAVA, Kind, Runner, workspace};
 use wire::CreateMode;
 
 use crate::given_up::routine_copies;
@@ -131,7 +130,7 @@ impl Walk {
             }
             Step::Purge => {
                 let dir = self.ensemble[id].data_dir();
-                let mut purge = Command::new(workspace::binary());
+                let mut purge = Runner::rookeeper();
                 let output = purge.arg("purge").args([dir, dir]).args(["-n", "3"]).output()?;
                 ensure!(output.status.success(), "{output:?}");
             }
