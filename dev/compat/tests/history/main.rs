@@ -38,8 +38,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[test]
 fn standalone_server_passes_history_checks_under_kills() -> Result<()> {
     let kills = std::env::var("ROOKEEPER_KILLS").map_or(Ok(10), |text| text.parse())?;
-    let folder = tempfile::tempdir()?;
-    let mut server = Server::start(Kind::under_test(), &load::settings(folder.path()))?;
+    let mut server = Server::temporary(Kind::under_test(), load::settings)?;
     let lives = run_clients(vec![server.addr()], &[Kind::under_test()], |workload| {
         let mut counted = 0;
         for _ in 0..10 * kills {
