@@ -9,7 +9,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::Command;
 
-use compat::workspace;
+use compat::{Runner, workspace};
 use server::config::Properties;
 use yaml_rust2::YamlLoader;
 
@@ -69,7 +69,7 @@ impl Root {
     }
 
     fn run(&self, variables: &[&str], command: &[&str]) -> Start {
-        let mut env = Command::new("env");
+        let mut env = Runner::new("env");
         env.args(["-i", "PATH=/usr/bin:/bin"]).current_dir(self.0.path());
         env.args(variables.iter().map(|variable| variable.replace('@', &self.prefix())));
         env.arg(self.path(SCRIPTS).join("entrypoint.sh"));

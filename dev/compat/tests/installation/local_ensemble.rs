@@ -3,10 +3,9 @@
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use compat::{ChildProcess, ports, wait_until, workspace};
+use compat::{ChildProcess, Runner, ports, wait_until};
 use procfs::process::Process;
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -16,7 +15,7 @@ use crate::TIMEOUT;
 const OFFSETS: [u16; 2] = [707, 1707];
 
 fn start(port: u16, dir: &Path) -> Result<ChildProcess> {
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(["ensemble", "--servers", "2", "--port", &port.to_string(), "--dir"]);
     ChildProcess::start(command.arg(dir))
 }

@@ -8,11 +8,10 @@ mod server_script;
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use compat::{ports, retry, workspace};
+use compat::{Runner, ports, retry, workspace};
 use xtask::dist;
 
 /// Limit on waiting for servers to start and form a quorum.
@@ -36,7 +35,7 @@ impl Installation {
 
     /// Runs a shell line. Returns its combined stdout and stderr, and whether it succeeded.
     fn run(&self, line: &str) -> Result<(String, bool)> {
-        let mut shell = Command::new("bash");
+        let mut shell = Runner::new("bash");
         let output =
             shell.args(["-c", &format!("{line} 2>&1")]).current_dir(self.path()).output()?;
         Ok((String::from_utf8_lossy(&output.stdout).into_owned(), output.status.success()))

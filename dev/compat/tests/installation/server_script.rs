@@ -1,10 +1,9 @@
 //! `zkServer.sh` and `doctor` report the true state, including failures.
 
 use std::fs;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::{ChildProcess, ports};
+use compat::{ChildProcess, Runner, ports};
 
 use crate::Installation;
 
@@ -54,7 +53,7 @@ fn status_tells_a_missing_quorum_from_a_stopped_server() -> Result<()> {
 fn a_stale_pid_file_harms_no_other_program() -> Result<()> {
     let installation = Installation::new()?;
     installation.configure("conf/zoo.cfg", "")?;
-    let mut bystander = ChildProcess::start(Command::new("sh").args([
+    let mut bystander = ChildProcess::start(Runner::new("sh").args([
         "-c",
         "echo $$; cat; true",
         "rookeeper",
@@ -81,7 +80,7 @@ fn on_macos_ps_identifies_the_server() -> Result<()> {
     let installation = Installation::new()?;
     installation.configure("conf/my 配置.cfg", "")?;
     let script = |command: &str| format!("OSTYPE=darwin bin/zkServer.sh {command} conf/my*.cfg");
-    let mut bystander = ChildProcess::start(Command::new("sh").args([
+    let mut bystander = ChildProcess::start(Runner::new("sh").args([
         "-c",
         "echo $$; cat; true",
         "rookeeper server zoo.cfg",
@@ -173,9 +172,8 @@ fn stop_does_not_wait_for_a_zombie() -> Result<()> {
     // `cat` becomes the server's parent, and never waits for it.
     let line = "mkdir data; bin/zkServer.sh start-foreground > log 2>&1 &
         echo $! > data/zookeeper_server.pid; echo $!; exec cat";
-    let mut parent = ChildProcess::start(
-        Command::new("sh").args(["-c", line]).current_dir(installation.path()),
-    )?;
+    let mut parent =
+        ChildProcess::start(Runner::new("sh").args(["-c", line]).current_dir(installation.path()))?;
     let pid = parent.wait_for_line("")?;
     installation.wait_for_output("bin/zkServer.sh status", "Mode: standalone")?;
 
@@ -202,7 +200,7 @@ fn environment_files_see_the_variables_of_apaches_scripts() -> Result<()> {
 fn the_server_reaps_children_that_it_did_not_start() -> Result<()> {
     let installation = Installation::new()?;
     let line = "sleep 60 & echo $!; exec bin/rookeeper server --temporary 2> log";
-    let mut shell = Command::new("sh");
+    let mut shell = Runner::new("sh");
     shell.args(["-c", line]).current_dir(installation.path()).env("TMPDIR", installation.path());
     let mut server = ChildProcess::start(&mut shell)?;
     let child = server.wait_for_line("")?;
