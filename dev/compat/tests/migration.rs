@@ -14,7 +14,7 @@ use compat::availability_probe::AvailabilityProbe;
 use compat::client::Session;
 use compat::ensemble::{Ensemble, Id};
 use compat::load::{self, BurstEnd, Load};
-use compat::{Failures, Kind, Release, Server, java, workspace};
+use compat::{Failures, Kind, Release, Runner, Server, java, workspace};
 use wire::CreateMode;
 
 const WORKERS: u64 = 4;
@@ -90,7 +90,7 @@ fn run_trial(ensemble: &mut Ensemble, load: &mut Load) -> Result<()> {
     let mut trial = Server::start(Kind::rookeeper(), &settings)?;
     load.burst(ensemble.addr(1), ACKNOWLEDGED, BurstEnd::Drained, || Ok(()))?;
     let words = format!("diff / / --server {} --right-server {}", ensemble.addr(1), trial.addr());
-    let diff = Command::new(workspace::binary()).args(words.split(' ')).output()?;
+    let diff = Runner::rookeeper().args(words.split(' ')).output()?;
     ensure!(diff.status.success(), "{diff:?}");
     load.verify(&load::observed::read(trial.addr())?)?;
     trial.terminate()?;
@@ -170,7 +170,7 @@ fn the_doctor_knows_that_a_damaged_member_resyncs() -> Result<()> {
             &config,
             format!("dataDir={dir}\nclientPort={port}\ninitLimit=5\nsyncLimit=5\n{members}"),
         )?;
-        let output = Command::new(workspace::binary()).arg("doctor").arg(&config).output()?;
+        let output = Runner::rookeeper().arg("doctor").arg(&config).output()?;
         let stdout = String::from_utf8_lossy(&output.stdout);
         ensure!(!output.status.success() && stdout.contains(verdict), "{stdout}");
     }
@@ -190,7 +190,7 @@ fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
     ensure!(Command::new("cp").arg(workspace::binary()).arg(&binary).status()?.success());
     fs::set_permissions(folder.path(), Permissions::from_mode(0o755))?;
     fs::set_permissions(&data, Permissions::from_mode(0o555))?;
-    let mut doctor = Command::new(binary);
+    let mut doctor = Runner::new(binary);
     doctor.arg("doctor").arg(&config);
     if rustix::process::getuid().is_root() {
         doctor.uid(65_534);
@@ -206,16 +206,14 @@ fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
 /// The doctor works next to a running server and creates no files.
 #[test]
 fn the_doctor_reads_the_data_of_a_running_server() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let server = Server::start(Kind::Java(Release::V3_9), &load::settings(folder.path()))?;
+    let server = Server::temporary(Kind::Java(Release::V3_9), load::settings)?;
     Session::open(server.addr(), 30_000)?.create("/a", b"", CreateMode::Persistent)?;
-    let Kind::Rookeeper(binary) = Kind::rookeeper() else { unreachable!("not a Rookeeper binary") };
     let names = || -> Result<BTreeSet<_>> {
         let files = fs::read_dir(server.files())?;
         Ok(files.map(|file| file.map(|file| file.file_name())).collect::<Result<_, _>>()?)
     };
     let before = names()?;
-    let doctor = Command::new(binary).arg("doctor").arg(folder.path().join("zoo.cfg")).output()?;
+    let doctor = Runner::rookeeper().arg("doctor").arg(server.folder().join("zoo.cfg")).output()?;
     let stdout = String::from_utf8_lossy(&doctor.stdout);
     ensure!(doctor.status.success() && stdout.contains("Rookeeper would start."), "{stdout}");
     // The three `/zookeeper` znodes, the root twice, and `/a`.
