@@ -3,11 +3,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::ensemble::Ensemble;
-use compat::{Kind, Server, process, wait_until, workspace};
+use compat::{Kind, Runner, Server, process, wait_until};
 
 use crate::support::{TIMEOUT, Written, count_written, dirs, settings, sh, with_log_dir};
 
@@ -118,14 +117,14 @@ fn member_on_a_short_copy_has_no_vote_until_it_is_resynced_or_accepted() -> Resu
         ensemble.respawn(&[1, 2])?;
         ensemble[1].wait_for_log("this server does not vote")?;
         ensemble.wait_until_not_serving(&[1, 2])?;
-        let mut status = Command::new(workspace::binary());
+        let mut status = Runner::rookeeper();
         let status = status.args(["status", "--timeout=30", "--server", &address.to_string()]);
         wait_until("status names the cause", TIMEOUT, || {
             Ok(String::from_utf8(status.output()?.stdout)?.contains("so it has no vote"))
         })?;
         if is_accepted {
             ensemble[1].kill9()?;
-            let mut accept = Command::new(workspace::binary());
+            let mut accept = Runner::rookeeper();
             accept.args(["recover", "accept-restored"]).arg(folder.path().join("1/zoo.cfg"));
             process::run_quiet(&mut accept, TIMEOUT)?;
         }
