@@ -1,9 +1,7 @@
 //! The `ensemble` scheme, and ACL schemes that lack a provider.
 
-use std::process::Command;
-
 use compat::client::{Session, encoded};
-use compat::{Kind, Release, Server, workspace};
+use compat::{Kind, Release, Runner, Server};
 use wire::{Acl, AuthPacket, Id, OpCode, Perms, RequestHeader, SetAclRequest};
 
 use crate::{folder, settings, start};
@@ -48,7 +46,7 @@ fn the_doctor_and_the_start_name_acl_schemes_that_lack_a_provider() {
     let request = encoded(&SetAclRequest { path: "/".into(), acl, version: -1 });
     let mut session = Session::open(server.addr(), 30_000).unwrap();
     session.call(OpCode::SetAcl, &request).unwrap().into_body().unwrap();
-    let mut doctor = Command::new(workspace::binary());
+    let mut doctor = Runner::rookeeper();
     let doctor = doctor.arg("doctor").arg(folder.path().join("zoo.cfg")).output().unwrap();
     assert_eq!(doctor.status.code(), Some(1));
     server.kill9().unwrap();

@@ -9,7 +9,7 @@ use std::process::Command;
 
 use compat::client::Session;
 use compat::slow_disk::with_fsync_delay;
-use compat::{Kind, Server, Settings, assert_soon, ports};
+use compat::{Kind, Runner, Server, Settings, assert_soon, ports};
 use procfs::process::Process;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -37,7 +37,7 @@ fn waiting_member(folder: &TempDir) -> Settings {
 
 fn wait_for_imok(server: &Server) {
     let words = ["4lw", "ruok", "--server", &server.addr().to_string()];
-    let ask = || std::process::Command::new(compat::workspace::binary()).args(words).output();
+    let ask = || Runner::rookeeper().args(words).output();
     assert_soon("imok", || ask().unwrap().stdout == b"imok\n");
 }
 

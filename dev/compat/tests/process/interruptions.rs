@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
 use compat::client::Session;
 use compat::dir_checksum::dir_checksum;
-use compat::{assert_soon, ports, strace, workspace};
+use compat::{Runner, assert_soon, ports, strace, workspace};
 use storage::{Case, Error, Layout, OverlayDisk, RecoveryOptions};
 use tempfile::TempDir;
 use wire::CreateMode;
@@ -32,7 +32,7 @@ fn files(dir: &Path) -> Files {
 }
 
 fn rookeeper(dir: &Path, words: &str) -> Output {
-    Command::new(workspace::binary()).current_dir(dir).args(words.split(' ')).output().unwrap()
+    Runner::rookeeper().current_dir(dir).args(words.split(' ')).output().unwrap()
 }
 
 #[track_caller]
@@ -98,7 +98,7 @@ impl Template {
         strace.args(["-f", "-qq", &format!("--trace={STEPS}"), option, "-o"]).arg(trace.path());
         // A shell starts background jobs with SIGINT ignored.
         strace.args(["env", "--default-signal=INT"]).arg(workspace::binary());
-        strace.args(words.split(' ')).current_dir(copy.path()).stdin(Stdio::null());
+        strace.args(words.split(' ')).current_dir(copy.path());
         let Output { status, stderr, .. } = strace.output().unwrap();
         let stderr = String::from_utf8_lossy(&stderr);
         assert!(status.success() || status.signal().is_some(), "{words} {option}: {stderr}");
