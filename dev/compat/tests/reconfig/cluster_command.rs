@@ -2,16 +2,15 @@
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
 use anyhow::{Result, ensure};
 use compat::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
+use compat::harness::process;
 use compat::harness::server::Settings;
-use compat::harness::{process, workspace};
-use compat::{JAVA, Kind};
+use compat::{JAVA, Kind, Runner};
 use serde_json::Value;
 use wire::OpCode;
 
@@ -52,11 +51,9 @@ impl Operator {
         exit_code: i32,
         mut on_line: impl FnMut(&str) + Send,
     ) -> Result<String> {
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         command.args(words.split(' ')).env("ROOKEEPER_SERVER", &self.servers);
-        command
-            .env_remove("ROOKEEPER_AUTH")
-            .envs(self.auth.iter().map(|it| ("ROOKEEPER_AUTH", it)));
+        command.envs(self.auth.iter().map(|it| ("ROOKEEPER_AUTH", it)));
         let mut output = String::new();
         let status = process::run_merged(&mut command, 2 * TIMEOUT, |line| {
             output += &format!("{line}\n");
