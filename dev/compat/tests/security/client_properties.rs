@@ -1,8 +1,7 @@
 //! The properties of the Java client in our commands: the client's key store, and unknown keys.
 
 use anyhow::{Result, ensure};
-use compat::{Kind, Server, Settings};
-use tempfile::tempdir;
+use compat::{Kind, Server};
 
 use crate::our_client::{check, java_shell};
 use crate::tls_support::Pki;
@@ -44,11 +43,10 @@ fn the_client_key_store_is_the_identity_unless_an_option_names_one() -> Result<(
 
 #[test]
 fn only_an_unused_protection_among_the_flags_is_a_warning() -> Result<()> {
-    let folder = tempdir()?;
-    let server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
+    let server = Server::plain(Kind::rookeeper())?;
     let is_named = |variable: &str, key: &str| -> Result<bool> {
         let script = format!("{variable}=-D{key}=s3cret rookeeper shell ls / 2>&1 => 0");
-        let output = check(folder.path(), &server.addr().to_string(), &script)?;
+        let output = check(server.folder(), &server.addr().to_string(), &script)?;
         Ok(output.contains(&format!("warning: {variable}: {key} has no effect")))
     };
 
@@ -80,5 +78,5 @@ fn only_an_unused_protection_among_the_flags_is_a_warning() -> Result<()> {
 
     let script = "rookeeper ls -Dzookeeper.tls.pin=a => 0 -D: zookeeper.tls.pin has no effect
         echo zookeeper.tls.pin=a > c; rookeeper shell -client-configuration c ls / => 0 line 1: zoo";
-    check(folder.path(), &server.addr().to_string(), script).map(drop)
+    check(server.folder(), &server.addr().to_string(), script).map(drop)
 }

@@ -3,16 +3,15 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
 use compat::harness::kdc::{Kdc, REALM, jaas_section};
 use compat::harness::wait::wait_until;
-use compat::{ChildProcess, Kind, Server, Settings, http, ours, ports, workspace};
+use compat::{ChildProcess, Kind, Runner, Server, Settings, http, ours, ports};
 use rookeeper_client::{AddressError, Client, ConnectError, Security, State};
-use tempfile::{TempDir, tempdir};
+use tempfile::tempdir;
 
 use crate::name_server::{FAILING, NameServer, REFUSING, SILENT};
 use crate::our_client::{check, java_shell, with_sasl};
@@ -27,11 +26,6 @@ const DEADLINE: Duration = Duration::from_secs(60);
 fn records(ports: &[u16]) -> String {
     let lines = ports.iter().map(|port| format!("{NAME} SRV {port} zk.test\n"));
     lines.collect::<String>() + "zk.test A 127.0.0.1"
-}
-
-fn start_server() -> Result<(Server, TempDir)> {
-    let folder = tempdir()?;
-    Ok((Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?, folder))
 }
 
 /// A server that requires Kerberos, and the flags of a client whose krb5.conf names no KDC.
@@ -250,10 +244,10 @@ fn a_wildcard_alias_does_not_hide_srv_records() -> Result<()> {
 #[test]
 fn the_console_follows_srv_records() -> Result<()> {
     NameServer::run("dns_lookups::the_console_follows_srv_records", |dns| {
-        let (server, _folder) = start_server()?;
+        let server = Server::plain(Kind::rookeeper())?;
         let address = SocketAddr::from(([127, 0, 0, 1], ports::free(1)));
         let listen = address.to_string();
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         command.args(["console", "--server", SRV, "--listen", &listen]);
         command.arg("-Dzookeeper.hostProvider.dnsSrvRefreshIntervalSeconds=1");
         command.env("ROOKEEPER_CONSOLE_TOKEN", TOKEN);
@@ -319,13 +313,13 @@ fn a_session_takes_new_records_when_it_needs_a_server() -> Result<()> {
 #[test]
 fn a_lookup_may_outlast_a_connection_attempt() -> Result<()> {
     NameServer::run("dns_lookups::a_lookup_may_outlast_a_connection_attempt", |dns| {
-        let (server, _folder) = start_server()?;
+        let server = Server::plain(Kind::rookeeper())?;
         dns.set("zk.test A 127.0.0.1");
         dns.ask_first(Some(SILENT))?;
 
         // The shell gives each of three servers less time than the silent name server takes.
         let servers = vec![format!("zk.test.:{}", server.addr().port()); 3].join(",");
-        let mut shell = Command::new(workspace::binary());
+        let mut shell = Runner::rookeeper();
         let mut shell = ChildProcess::start(shell.args(["shell", "-server", &servers]))?;
         shell.wait_for_line("SyncConnected").map(drop)
     })

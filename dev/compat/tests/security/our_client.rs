@@ -2,13 +2,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::{Ensemble, Id};
 use compat::harness::kdc::{Kdc, REALM, jaas_section};
-use compat::{JAVA, Kind, Release, Server, Settings, ports, workspace};
+use compat::{JAVA, Kind, Release, Runner, Server, Settings, ports, workspace};
 use rookeeper_client::{Client, ClientBuilder, ConnectError, Sasl, Tls};
 use rustix::process::Signal;
 use tempfile::tempdir;
@@ -23,8 +22,8 @@ pub(crate) fn check(folder: &Path, server: &str, lines: &str) -> Result<String> 
     for (script, expected) in lines.lines().map(|line| line.split_once(" => ").expect(line)) {
         let (code, part) = expected.split_once(' ').unwrap_or((expected, ""));
         let script = format!("rookeeper() {{ timeout 60 \"$BINARY\" \"$@\"; }}; {script}");
-        let mut bash = Command::new("bash");
-        bash.args(["-ec", &script]).current_dir(folder).stdin(Stdio::null());
+        let mut bash = Runner::new("bash");
+        bash.args(["-ec", &script]).current_dir(folder);
         bash.env("BINARY", workspace::binary().canonicalize()?).env("ROOKEEPER_SERVER", server);
         let output = bash.output()?;
         text = String::from_utf8(output.stdout)?;

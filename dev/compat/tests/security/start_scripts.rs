@@ -98,15 +98,14 @@ fn settings_without_effect_get_a_warning() -> Result<()> {
 
 #[test]
 fn an_unusable_jaas_file_for_all_jvms_stops_no_client_command() -> Result<()> {
-    let folder = tempdir()?;
-    let server = Server::start(Kind::rookeeper(), &Settings::new(folder.path()))?;
+    let server = Server::plain(Kind::rookeeper())?;
     let flag = "-Djava.security.auth.login.config=gone";
     let script = format!(
         "JAVA_TOOL_OPTIONS={flag} rookeeper 4lw srvr => 0 standalone
          _JAVA_OPTIONS={flag} rookeeper ls => 0 continuing without SASL
          CLIENT_JVMFLAGS={flag} rookeeper ls => 2 gone"
     );
-    check(folder.path(), &server.addr().to_string(), &script).map(drop)
+    check(server.folder(), &server.addr().to_string(), &script).map(drop)
 }
 
 /// C-191

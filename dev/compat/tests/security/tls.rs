@@ -3,14 +3,13 @@
 use std::fs;
 use std::io::{BufRead, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::process::Command;
 use std::time::Duration;
 
 use ::tls::Context;
 use anyhow::{Context as _, Result, ensure};
 use compat::bad_clients::raise_file_limit;
 use compat::client::{Session, create_body, watch_body};
-use compat::{Kind, Release, Server, four_letter_word, java, javac, process, wait_until};
+use compat::{Kind, Release, Runner, Server, four_letter_word, java, javac, process, wait_until};
 use wire::{CreateMode, OpCode};
 
 use crate::tls_support::{
@@ -186,7 +185,7 @@ fn tls_can_be_the_only_port() -> Result<()> {
     let (settings, address) = pki.settings("ssl.clientAuth=none")?;
     let config = format!("dataDir=data\n{}\n", settings.lines.join("\n"));
     fs::write(pki.path("zoo.cfg"), config)?;
-    let mut command = Command::new(compat::workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(["server", "zoo.cfg"]);
     let _server = compat::ChildProcess::start(command.current_dir(pki.folder()))?;
     let client = pki.load("trustStore.location=@ca.crt")?;
@@ -207,7 +206,7 @@ fn tls_the_status_script_reaches_a_server_with_only_a_secure_port() -> Result<()
         [(stores, 0, "Client SSL: true.\nMode: standalone\n"), ("", 1, "in CLIENT_JVMFLAGS")]
     {
         fs::write(pki.path("java.env"), format!("CLIENT_JVMFLAGS='{flags}'"))?;
-        let mut script = Command::new(compat::workspace::root().join("bin/zkServer.sh"));
+        let mut script = Runner::new(compat::workspace::root().join("bin/zkServer.sh"));
         script.args(["--config", ".", "status", "tls.cfg"]).current_dir(pki.folder());
         let output = script
             .env("ROOKEEPER", compat::workspace::binary())
