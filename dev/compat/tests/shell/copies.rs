@@ -2,13 +2,12 @@
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use compat::client::Session;
 use compat::ensemble::Ensemble;
 use compat::faults::strace;
-use compat::{ChildProcess, JAVA, Kind, Release, Server, Settings, ours};
+use compat::{ChildProcess, JAVA, Kind, Release, Runner, Server, Settings, ours};
 use wire::CreateMode;
 
 use super::our_shell;
@@ -94,9 +93,9 @@ fn java_follows_and_replays_a_counter_that_was_raised_in_one_step() -> Result<()
 #[test]
 fn a_copy_says_that_it_cannot_keep_a_ttl() -> Result<()> {
     for kind in [Kind::rookeeper(), Kind::Java(Release::V3_9)] {
-        let folder = tempfile::tempdir()?;
-        let server =
-            Server::start(kind, &Settings::new(folder.path()).line("extendedTypesEnabled=true"))?;
+        let server = Server::temporary(kind, |folder| {
+            Settings::new(folder).line("extendedTypesEnabled=true")
+        })?;
         let output = run(&server, "create -t 600000 /ttl\nstat /ttl")?;
         ensure!(output.contains("ephemeralOwner = 0x0"), "the TTL is visible: {output}");
         for line in ["export /ttl", "cp /ttl /copy", "mv /ttl /moved"] {
@@ -109,8 +108,8 @@ fn a_copy_says_that_it_cannot_keep_a_ttl() -> Result<()> {
 
 #[test]
 fn an_interrupted_export_leaves_a_whole_file() -> Result<()> {
-    let (folder, server) = super::start()?;
-    let file = folder.path().join("export.json");
+    let server = super::start()?;
+    let file = server.folder().join("export.json");
     run(&server, "create /a data")?;
     let new = our_shell(&server).args(["export", "/a"]).output()?.stdout;
     // The system calls of the export's steps, and which call of that kind each is.
@@ -119,8 +118,8 @@ fn an_interrupted_export_leaves_a_whole_file() -> Result<()> {
         fs::write(&file, "old")?;
         let inject = format!("inject={call}:signal={signal}:when={when}");
         let Settings { wrapper, env, .. } =
-            strace::traced(Settings::new(folder.path()), &["-o", "/dev/null", "-e", &inject]);
-        let (mut traced, shell) = (Command::new(&wrapper[0]), our_shell(&server));
+            strace::traced(Settings::new(server.folder()), &["-o", "/dev/null", "-e", &inject]);
+        let (mut traced, shell) = (Runner::new(&wrapper[0]), our_shell(&server));
         traced.args(&wrapper[1..]).envs(env).arg(shell.get_program()).args(shell.get_args());
         let status = traced.args(["export", "/a"]).arg(&file).output()?.status;
         let content = fs::read(&file)?;

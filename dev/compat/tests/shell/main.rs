@@ -9,12 +9,11 @@ mod subtree;
 mod terminal;
 mod transcript;
 
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use compat::workspace;
-use compat::{ChildProcess, Kind, Release, Server, Settings, java};
-use tempfile::TempDir;
+use compat::{ChildProcess, Kind, Release, Runner, Server, Settings, java};
 
 /// Input lines, each with text that its output must contain.
 const SESSION: &[(&str, &str)] = &[
@@ -100,11 +99,11 @@ fn one_command_at_a_time() -> Result<()> {
 
 #[test]
 fn one_command_at_a_time_with_ours() -> Result<()> {
-    check_single_commands(our_shell)
+    check_single_commands(|server| our_shell(server).into())
 }
 
 fn check_single_commands(shell: impl Fn(&Server) -> Command) -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     for (line, answer, code) in [
         ("create /one x", "Created /one", 0),
         ("ls /", "[one, zookeeper]", 0),
@@ -122,14 +121,14 @@ fn check_single_commands(shell: impl Fn(&Server) -> Command) -> Result<()> {
 /// Redirected output contains only the export, without connection messages.
 #[test]
 fn an_export_can_be_imported_again() -> Result<()> {
-    let (folder, server) = start()?;
+    let server = start()?;
     let run = |arguments: &[&str]| {
-        let mut shell = Command::new(workspace::binary());
+        let mut shell = Runner::rookeeper();
         shell.arg("shell").args(arguments);
         shell.env("ROOKEEPER_SERVER", server.addr().to_string()).output()
     };
     run(&["create", "/a", "x"])?;
-    let file = folder.path().join("exported");
+    let file = server.folder().join("exported");
     std::fs::write(&file, run(&["export", "/a"])?.stdout)?;
     let imported = run(&["import", &file.display().to_string(), "/b"])?;
     assert!(imported.status.success(), "{}", String::from_utf8_lossy(&imported.stderr));
@@ -139,7 +138,7 @@ fn an_export_can_be_imported_again() -> Result<()> {
 }
 
 fn run_session(release: Release, session: &[(&str, &str)]) -> Result<()> {
-    let (_folder, server) = start()?;
+    let server = start()?;
     let mut shell = ChildProcess::start(&mut shell(release, &server))?;
     shell.wait_for_line("state:SyncConnected")?;
     for (line, answer) in session {
@@ -153,14 +152,13 @@ fn run_session(release: Release, session: &[(&str, &str)]) -> Result<()> {
     Ok(())
 }
 
-fn start() -> Result<(TempDir, Server)> {
-    let folder = tempfile::tempdir()?;
-    let settings = Settings::new(folder.path()).line("extendedTypesEnabled=true");
-    Ok((folder, Server::start(Kind::under_test(), &settings)?))
+fn start() -> Result<Server> {
+    let settings = |folder: &Path| Settings::new(folder).line("extendedTypesEnabled=true");
+    Server::temporary(Kind::under_test(), settings)
 }
 
-fn our_shell(server: &Server) -> Command {
-    let mut shell = Command::new(workspace::binary());
+fn our_shell(server: &Server) -> Runner {
+    let mut shell = Runner::rookeeper();
     shell.args(["shell", "-server", &server.addr().to_string()]);
     shell
 }

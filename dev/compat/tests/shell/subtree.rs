@@ -3,12 +3,11 @@
 use std::fs;
 use std::io::Write;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
-use compat::Server;
 use compat::client::Session;
-use compat::workspace;
+use compat::{Runner, Server};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
@@ -28,9 +27,9 @@ fn run_script(server: &Server, folder: &Path, lines: &str) -> Result<String> {
 
 #[test]
 fn subtrees_are_shown_copied_and_compared() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let expect = |lines: &str, expected: &[&str]| -> Result<()> {
-        let printed = run_script(&server, folder.path(), lines)?;
+        let printed = run_script(&server, server.folder(), lines)?;
         let missing = expected.iter().find(|words| !printed.contains(*words));
         ensure!(missing.is_none(), "{lines}: {missing:?} is not in\n{printed}");
         Ok(())
@@ -56,11 +55,11 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
     expect("cp /app /app/below", &["/app/below is inside the source subtree /app"])?;
     expect("mv /copy /moved\nls /\nls /moved", &["[app, moved, zookeeper]", "[db, new, web]"])?;
     expect("set -b /app/web AP8=\nexport /app app.json", &["exported 4 znodes to app.json"])?;
-    let exported = fs::read_to_string(folder.path().join("app.json"))?;
+    let exported = fs::read_to_string(server.folder().join("app.json"))?;
     ensure!(exported.contains(r#""base64": "AP8=""#), "{exported}");
     expect("import app.json /back\nget -b /back/web\ndiff /app /back", &["AP8=\n"])?;
     // Binary data in every input form. Null data stays null.
-    fs::write(folder.path().join("bytes"), [1, 0, 255])?;
+    fs::write(server.folder().join("bytes"), [1, 0, 255])?;
     expect(
         "create -x /hex 0100ff\ncreate -file bytes /file\ncreate /null\nset -file bytes /null\ndiff /hex /file\nget -b /null",
         &["AQD/\n"],
@@ -89,11 +88,11 @@ fn subtrees_are_shown_copied_and_compared() -> Result<()> {
 /// Errors for input that is not UTF-8, and for quotas under a chroot.
 #[test]
 fn reports_invalid_utf8_and_chroot_limits() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let shell = |chroot: &str, script: &[u8]| -> Result<(String, Option<i32>)> {
-        let input = folder.path().join("typed");
+        let input = server.folder().join("typed");
         fs::write(&input, script)?;
-        let mut shell = Command::new(workspace::binary());
+        let mut shell = Runner::rookeeper();
         shell.args(["shell", "-server", &format!("{}{chroot}", server.addr())]);
         let output = shell.stdin(fs::File::open(&input)?).output()?;
         let printed = [output.stdout, output.stderr].concat();
@@ -113,9 +112,9 @@ fn reports_invalid_utf8_and_chroot_limits() -> Result<()> {
 
 #[test]
 fn scripts_read_json() -> Result<()> {
-    let (_folder, server) = super::start()?;
+    let server = super::start()?;
     let run_json = |line: &str| -> Result<Value> {
-        let mut shell = Command::new(workspace::binary());
+        let mut shell = Runner::rookeeper();
         shell.args(["shell", "--json", "-server", &server.addr().to_string()]);
         let printed = shell.args(line.split(' ')).output()?;
         ensure!(printed.status.success(), "{line}: {}", String::from_utf8_lossy(&printed.stderr));
@@ -139,15 +138,15 @@ fn scripts_read_json() -> Result<()> {
 #[test]
 fn handles_large_trees_and_values() -> Result<()> {
     const COUNT: usize = 100_000;
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let nodes: Vec<String> = std::iter::once(String::new())
         .chain((0..COUNT).map(|n| format!("/{n:06}")))
         .map(|path| format!(r#"{{"path":"{path}","text":"1"}}"#))
         .collect();
-    fs::write(folder.path().join("many.json"), format!("[{}]", nodes.join(",")))?;
+    fs::write(server.folder().join("many.json"), format!("[{}]", nodes.join(",")))?;
     let printed = run_script(
         &server,
-        folder.path(),
+        server.folder(),
         "import many.json /many\nls /many\nls -R /many\ntree /many",
     )?;
     ensure!(
@@ -159,7 +158,7 @@ fn handles_large_trees_and_values() -> Result<()> {
     let large = "x".repeat(1_000_000);
     let printed = run_script(
         &server,
-        folder.path(),
+        server.folder(),
         &format!("create /large {large}\nget /large\ndeleteall /many\nls /"),
     )?;
     ensure!(
@@ -172,14 +171,14 @@ fn handles_large_trees_and_values() -> Result<()> {
 
 #[test]
 fn znodes_created_during_a_move_are_not_lost() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let mut session = Session::open(server.addr(), 30_000)?;
     session.create("/from", b"", CreateMode::Persistent)?;
     for number in 0..5000 {
         session.create(&format!("/from/{number:04}"), b"", CreateMode::Persistent)?;
     }
     let (printed, created) = std::thread::scope(|scope| {
-        let moving = scope.spawn(|| run_script(&server, folder.path(), "mv /from /to"));
+        let moving = scope.spawn(|| run_script(&server, server.folder(), "mv /from /to"));
         let mut created = Vec::new();
         while !moving.is_finished() {
             let path = format!("/new-{:04}", created.len());

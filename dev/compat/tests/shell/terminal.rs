@@ -3,15 +3,14 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::process::{Child, Command};
+use std::process::Child;
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::client::Session;
-use compat::workspace;
-use compat::{Server, wait_until};
+use compat::{Runner, Server, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use wire::CreateMode;
@@ -43,7 +42,7 @@ impl Terminal {
         let name = ptsname(&controller, Vec::new())?;
         let path = std::ffi::OsStr::from_bytes(name.as_bytes());
         let terminal = || OpenOptions::new().read(true).write(true).open(path);
-        let mut shell = Command::new(workspace::binary());
+        let mut shell = Runner::rookeeper();
         shell.args(arguments);
         shell.env("TERM", "xterm").env("HOME", home);
         shell.env("EDITOR", format!("sh {}", home.join("editor").display()));
@@ -88,8 +87,8 @@ impl Drop for Terminal {
 
 #[test]
 fn completion_and_history_work() -> Result<()> {
-    let (folder, server) = super::start()?;
-    let mut terminal = Terminal::open(&server, folder.path())?;
+    let server = super::start()?;
+    let mut terminal = Terminal::open(&server, server.folder())?;
     terminal.send_and_expect("printwatches off\r", "1] ")?;
     terminal.send_and_expect("crea\t/first-of-all hello\r", "Created /first-of-all")?;
     terminal.send_and_expect("", "2] ")?;
@@ -109,17 +108,17 @@ fn completion_and_history_work() -> Result<()> {
     wait_until("the shell exits", TIMEOUT, || Ok(terminal.shell.try_wait()?.is_some()))?;
     let status = terminal.shell.wait()?;
     ensure!(status.code() == Some(127), "{status}: the last command was not found");
-    let history = std::fs::read_to_string(folder.path().join(".rookeeper_history"))?;
+    let history = std::fs::read_to_string(server.folder().join(".rookeeper_history"))?;
     ensure!(history.contains("get /first-of-all"), "{history}");
     Ok(())
 }
 
 #[test]
 fn watch_event_preserves_the_input_line() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"one", CreateMode::Persistent)?;
-    let mut terminal = Terminal::open(&server, folder.path())?;
+    let mut terminal = Terminal::open(&server, server.folder())?;
     terminal.send_and_expect("get -w /app\r", "1] ")?;
     // Move the cursor before the last letter.
     terminal.send_and_expect("set /app thre\x1b[D", "thre")?;
@@ -136,7 +135,7 @@ fn watch_event_preserves_the_input_line() -> Result<()> {
 
 #[test]
 fn stored_control_characters_are_escaped() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"a\x1b]0;title\x07\nb", CreateMode::Persistent)?;
     let address = server.addr().to_string();
@@ -147,17 +146,17 @@ fn stored_control_characters_are_escaped() -> Result<()> {
         (&["get", "--server", &address, "/app"], lines),
         (&["txnlog", &log], r"/app,a\u{1b}]0;title\u{7}\nb,"),
     ] {
-        Terminal::run(arguments, folder.path())?.send_and_expect("", expected)?;
+        Terminal::run(arguments, server.folder())?.send_and_expect("", expected)?;
     }
     Ok(())
 }
 
 #[test]
 fn watch_and_edit_commands_work() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"one", CreateMode::Persistent)?;
-    let mut terminal = Terminal::open(&server, folder.path())?;
+    let mut terminal = Terminal::open(&server, server.folder())?;
     terminal
         .send_and_expect("watch /app\r", "watching all changes under /app; press Ctrl-C to stop")?;
     others.create("/app/db", b"", CreateMode::Persistent)?;
@@ -168,7 +167,7 @@ fn watch_and_edit_commands_work() -> Result<()> {
     kill_process(Pid::from_child(&terminal.shell), Signal::INT)?;
     terminal.send_and_expect("", "1] ")?;
     // A script replaces the editor.
-    let editor = folder.path().join("editor");
+    let editor = server.folder().join("editor");
     fs::write(&editor, "printf ', three' >> $1")?;
     terminal.send_and_expect("edit /app\r", "2] ")?;
     ensure!(
@@ -190,13 +189,13 @@ fn watch_and_edit_commands_work() -> Result<()> {
 
 #[test]
 fn each_pasted_line_runs() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
 
     // The lines exceed the editor's buffer and the terminal's.
     for (parent, start, end) in [("/plain", "", ""), ("/bracketed", "\x1b[200~", "\x1b[201~")] {
         let lines: String = (1..=300).map(|n| format!("create {parent}/{n} é\r")).collect();
-        let mut terminal = Terminal::open(&server, folder.path())?;
+        let mut terminal = Terminal::open(&server, server.folder())?;
         terminal.send_and_expect(&format!("{start}create {parent}\r{lines}{end}"), " 301] ")?;
         ensure!(others.children(parent, false)?.len() == 300, "{parent}");
     }
@@ -205,8 +204,8 @@ fn each_pasted_line_runs() -> Result<()> {
 
 #[test]
 fn a_pasted_tab_completes_nothing() -> Result<()> {
-    let (folder, server) = super::start()?;
-    let mut terminal = Terminal::open(&server, folder.path())?;
+    let server = super::start()?;
+    let mut terminal = Terminal::open(&server, server.folder())?;
     terminal.send_and_expect("\x1b[200~\tcreate /tab\tvalue\r\x1b[201~", "Created /tab\r")?;
 
     // After the paste, the key completes again.
@@ -216,12 +215,12 @@ fn a_pasted_tab_completes_nothing() -> Result<()> {
 
 #[test]
 fn a_command_in_the_arguments_prints_only_apaches_text() -> Result<()> {
-    let (folder, server) = super::start()?;
+    let server = super::start()?;
     Session::open(server.addr(), 30_000)?.create("/app", b"", CreateMode::Persistent)?;
     let address = server.addr().to_string();
     let screen = |command, path| -> Result<String> {
         let terminal =
-            Terminal::run(&["shell", "-server", &address, command, path], folder.path())?;
+            Terminal::run(&["shell", "-server", &address, command, path], server.folder())?;
         let pieces = std::iter::from_fn(|| terminal.screen.recv_timeout(TIMEOUT).ok());
         Ok(String::from_utf8(pieces.flatten().collect())?)
     };

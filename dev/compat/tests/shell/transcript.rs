@@ -78,11 +78,11 @@ fn normalize(line: &str) -> String {
 fn output_matches_the_apache_shell() -> Result<()> {
     let lines: Vec<&str> = LINES.lines().filter(|line| !line.is_empty()).collect();
     let run = |shell: fn(&Server) -> Result<Command>| {
-        let (_folder, server) = super::start()?;
+        let server = super::start()?;
         run_lines(shell(&server)?, &lines)
     };
     let theirs = run(theirs).context("Apache's")?;
-    let ours = run(|server| Ok(super::our_shell(server))).context("ours")?;
+    let ours = run(|server| Ok(super::our_shell(server).into())).context("ours")?;
     let mut differing = Vec::new();
     for (line, (theirs, ours)) in lines.iter().zip(theirs.iter().zip(&ours)) {
         let is_known = DIFFERENT.iter().any(|(known, _)| known == line);
@@ -123,9 +123,10 @@ fn ours_survives_a_relative_watch_path() -> Result<()> {
 /// Apache's shell exits with an exception on `line`. Rookeeper's reports the error and continues
 /// (C-034).
 fn check_survives(line: &str) -> Result<()> {
-    let (_folder, server) = super::start()?;
+    let server = super::start()?;
     let lines = ["create /a one", line, "get /a"];
-    let outputs = run_lines(super::our_shell(&server), &lines).with_context(|| line.to_owned())?;
+    let outputs =
+        run_lines(super::our_shell(&server).into(), &lines).with_context(|| line.to_owned())?;
     ensure!(!outputs[1].1.is_empty(), "{line}: no error was printed");
     ensure!(outputs[2].0 == "one\n", "{line}: {outputs:?}");
     let theirs = run_lines(theirs(&server)?, &lines);
