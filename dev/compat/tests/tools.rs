@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use base::SessionId;
 use compat::client::encoded;
 use compat::fixtures::{self, created};
-use compat::{Kind, Release, Server, Settings, java, workspace};
+use compat::{Kind, Release, Runner, Server, Settings, java, workspace};
 use serde_json::Value;
 use wire::{
     CheckTxn, CloseSessionTxn, CreateContainerTxn, CreateTtlTxn, CreateTxn, DeleteTxn, OpCode,
@@ -31,7 +31,7 @@ fn files(kind: &Kind, folder: &Path) -> Result<PathBuf> {
         &stdin_file,
         format!("{LINES}\ncreate /last ü,}}%\ncreate /last/one 1\ncreate /last/two 22\n"),
     )?;
-    let mut shell = Command::new(workspace::binary());
+    let mut shell = Runner::rookeeper();
     shell
         .args(["shell", "-server", &server.addr().to_string()])
         .stdin(fs::File::open(&stdin_file)?);
@@ -89,9 +89,9 @@ fn run_both_with_input(
 /// Returns the commands for Apache's tool and Rookeeper's.
 fn commands(class: &str, tool: &str) -> [Command; 2] {
     let class = format!("org.apache.zookeeper.server.{class}");
-    let mut ours = Command::new(workspace::binary());
+    let mut ours = Runner::rookeeper();
     ours.arg(tool);
-    [java(&format!("{}:{}", Release::V3_9.class_path(), jackson()), &class), ours]
+    [java(&format!("{}:{}", Release::V3_9.class_path(), jackson()), &class), ours.into()]
 }
 
 /// The Jackson jar that Apache's tool needs for JSON output, taken from Curator's dependencies.
