@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use compat::process::run_quiet;
-use compat::{Kind, Server, Settings, workspace};
+use compat::{Kind, Server, workspace};
 
 const DEADLINE: Duration = Duration::from_secs(300);
 
@@ -15,8 +15,7 @@ const DEADLINE: Duration = Duration::from_secs(300);
 fn java_examples_pass_their_tests() -> Result<()> {
     let project = tempfile::tempdir()?;
     copy_example("examples/java", project.path())?;
-    let data = tempfile::tempdir()?;
-    let server = Server::start(Kind::rookeeper(), &Settings::new(data.path()))?;
+    let server = Server::plain(Kind::rookeeper())?;
     let repository = workspace::cache().join("java/tutorial/repository");
     let mut maven = Command::new("mvn");
     maven
@@ -27,8 +26,9 @@ fn java_examples_pass_their_tests() -> Result<()> {
         .env("ROOKEEPER_BIN", path::absolute(workspace::binary())?)
         .env("ROOKEEPER_SERVER", server.addr().to_string());
     run_quiet(maven.current_dir(project.path()), DEADLINE)?;
-    let mut get = Command::new(workspace::binary());
-    run_quiet(get.args(["get", "/app", "--server"]).arg(server.addr().to_string()), DEADLINE)
+
+    server.run(["get", "/app"]).expect_exit(0);
+    Ok(())
 }
 
 #[test]
