@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use compat::Runner;
 use compat::workspace::{self, git};
 
 use crate::machine::{Disk, Machine};
@@ -74,7 +75,7 @@ fn commit_in(version: &str) -> Result<&str> {
 /// Fails if that code has uncommitted changes.
 fn measured_commit() -> Result<String> {
     if let Some(binary) = std::env::var_os(workspace::BIN) {
-        let output = Command::new(binary).arg("--version").output().context(workspace::BIN)?;
+        let output = Runner::new(binary).arg("--version").output().context(workspace::BIN)?;
         return Ok(commit_in(&String::from_utf8_lossy(&output.stdout))?.to_owned());
     }
     // The workspace manifest and lock file are omitted, because most of their changes concern

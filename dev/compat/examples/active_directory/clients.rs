@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result};
-use compat::{Release, java, kdc, workspace};
+use compat::{Release, Runner, java, kdc, workspace};
 
 /// Creates a znode that only its creator may read, and prints the id of that ACL.
 const KAZOO: &str = "import sys
@@ -69,9 +69,9 @@ impl Login {
                 java
             }
             Client::Rookeeper => {
-                let mut shell = Command::new(workspace::binary());
+                let mut shell = Runner::rookeeper();
                 shell.env("CLIENT_JVMFLAGS", flags).args(["shell", "-server", server, "whoami"]);
-                shell
+                shell.into()
             }
             Client::Kazoo => self.kazoo(server)?,
         };

@@ -14,7 +14,7 @@ use std::{env, process};
 
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::{Ensemble, Id};
-use compat::{JAVA, Kind, Settings, workspace};
+use compat::{JAVA, Kind, Runner, Settings, workspace};
 
 use crate::clients::{Client, Login};
 use crate::forests::{AES, AES_AND_RC4, Forest, Forests, RC4, RC4_WITH_AES_SESSIONS};
@@ -143,7 +143,7 @@ fn check_users(ensemble: &Ensemble, id: Id, users: &[(&Login, &str)]) -> Result<
 }
 
 fn expect_doctor(login: &Login, operands: &[&str], code: i32, text: &str) -> Result<()> {
-    let mut doctor = Command::new(workspace::binary());
+    let mut doctor = Runner::rookeeper();
     doctor.arg("doctor").args(server_properties(login)?.map(|it| format!("-D{it}")));
 
     let output = doctor.args(operands).output()?;

@@ -1,16 +1,14 @@
 //! Deletes the settings of all topics, finds the client that did it, and undoes it.
 
-use std::process::Command;
-
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
-use compat::{ChildProcess, Kind, workspace};
+use compat::{ChildProcess, Kind, Runner};
 
 use crate::CHROOT;
 
 pub fn lose_topic_settings(ensemble: &Ensemble, load: &mut ChildProcess) -> Result<()> {
     let rookeeper = |words: &str| {
-        let mut command = Command::new(std::path::absolute(workspace::binary())?);
+        let mut command = Runner::rookeeper();
         command.current_dir(ensemble.folder(1)).env("ROOKEEPER_SERVER", ensemble.addrs(&[1]));
         let output = command.args(words.split(' ')).output()?;
         ensure!(output.status.success(), "rookeeper {words}: {output:?}");

@@ -5,7 +5,7 @@
 mod volume;
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
@@ -14,7 +14,7 @@ use base::Prng;
 use compat::client::{Session, create_body};
 use compat::ensemble::{Ensemble, Id, TIMEOUT};
 use compat::load::{self, BurstEnd, Load, observed};
-use compat::{Kind, Server, Settings, ours, workspace};
+use compat::{Kind, Runner, Server, Settings, ours, workspace};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode};
 
@@ -173,7 +173,7 @@ fn cut_during_truncation(volume: &Volume, prng: &mut Prng) -> Result<()> {
 
 fn cut_during_restore(volume: &Volume, prng: &mut Prng) -> Result<()> {
     let rookeeper = |words: &str| {
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         command.current_dir(volume.outside()).args(words.split(' '));
         command
     };

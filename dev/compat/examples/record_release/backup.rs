@@ -1,11 +1,10 @@
 //! A backup archive of a running member, and the tree that the release restores from it.
 
 use std::fs;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::Server;
 use compat::release::{self, Expected, tree};
+use compat::{Runner, Server};
 
 use crate::{Recorder, content, settings};
 
@@ -18,7 +17,7 @@ pub fn record(recorder: &Recorder) -> Result<()> {
     settings.write_myid(1)?;
     let server = Server::start(recorder.kind(), &settings)?;
     content::write(&server)?;
-    let status = Command::new(&recorder.binary)
+    let status = Runner::new(&recorder.binary)
         .args(["backup", "--config"])
         .args([&source.path().join("zoo.cfg"), &archive])
         .status()?;

@@ -1,11 +1,9 @@
 //! The directory of a server on which `rookeeper limits set` has put a rule in force.
 
-use std::process::Command;
-
 use anyhow::{Result, ensure};
-use compat::Server;
 use compat::release::effects::{DENIED_USER, LIMITS};
 use compat::release::tree;
+use compat::{Runner, Server};
 
 use crate::{Recorder, content, settings};
 
@@ -15,7 +13,7 @@ pub fn record(recorder: &Recorder) -> Result<()> {
     content::write(&server)?;
 
     let identity = format!("identity=digest:{DENIED_USER}");
-    let mut set = Command::new(&recorder.binary);
+    let mut set = Runner::new(&recorder.binary);
     set.args(["limits", "set", "retired", &identity, "deny", "--config", "zoo.cfg"]);
     let output = set.current_dir(folder.path()).output()?;
     ensure!(output.status.success(), "limits set failed: {output:?}");

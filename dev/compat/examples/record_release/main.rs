@@ -13,14 +13,14 @@ mod standalone_run;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use compat::ensemble::Ensemble;
 use compat::release::tree::{self, Tree};
 use compat::release::{self, Expected, SUPERUSER, effects};
-use compat::{Kind, Server, Settings};
+use compat::{Kind, Runner, Server, Settings};
 
 /// Record the data fixtures of a release.
 #[derive(Parser)]
@@ -150,7 +150,7 @@ impl Recorder {
         let script = scratch.path().join("script");
         let commands = "export /snap export.json\nimport export.json /imported";
         fs::write(&script, format!("addauth digest {SUPERUSER}\n{commands}\n"))?;
-        let status = Command::new(&self.binary)
+        let status = Runner::new(&self.binary)
             .args(["shell", "-server", &server.addr().to_string()])
             .current_dir(&fixture)
             .stdin(fs::File::open(script)?)

@@ -5,8 +5,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use compat::Runner;
 use compat::harness::usage::Usage;
-use compat::workspace;
 
 use super::Fixture;
 use super::running::RunningServer;
@@ -34,7 +34,7 @@ impl Fixture<'_> {
         let mut found = Measurements::new();
         for (name, options) in [("list", &["--diff"][..]), ("export", &["--recursive", "--at=now"])]
         {
-            let mut command = Command::new(workspace::binary());
+            let mut command = Runner::rookeeper();
             command.args(["history", &path, "--data-dir"]).arg(server.data_dir()).args(options);
             let (took, peak_bytes) = run(&mut command)?;
             found.insert(format!("{name}_s"), took.as_secs_f64());

@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::{Server, http, ports, process, workspace};
+use compat::{Runner, Server, http, ports, process};
 
 use super::Scale;
 use super::console::OpenPages;
@@ -194,7 +194,7 @@ fn scrape(server: &Server) -> Result<()> {
 
 /// Returns a command with the source of `task`.
 pub(super) fn with_source(arguments: &[&str], server: &Server, task: Task) -> Result<Command> {
-    let mut command = Command::new(workspace::binary());
+    let mut command = Runner::rookeeper();
     command.args(arguments).args(["--server", &server.addr().to_string()]);
     if matches!(task, Task::BackupByHttp | Task::HistoryByHttp) {
         command.arg(format!("--url=http://{}", address(server, ADMIN_PORT)?));
@@ -202,7 +202,7 @@ pub(super) fn with_source(arguments: &[&str], server: &Server, task: Task) -> Re
     } else {
         command.arg("--data-dir").arg(server.data_dir());
     }
-    Ok(command)
+    Ok(command.into())
 }
 
 /// Returns the address of the port that the line with this prefix configures.

@@ -4,14 +4,14 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use anyhow::{Context, Result, bail};
 use compat::ensemble::{Ensemble, Id, TIMEOUT};
 use compat::harness::usage::Usage;
 use compat::harness::wait::wait_until;
 use compat::slow_disk::with_fsync_delay;
-use compat::{Server, Settings, ports, workspace};
+use compat::{Runner, Server, Settings, ports};
 
 use super::overhead;
 use super::secure_port::SecurePort;
@@ -162,7 +162,7 @@ impl NullServer {
     fn start(setup: &Setup, folder: &Path) -> Result<Self> {
         fs::create_dir_all(folder)?;
         let value_bytes = setup.value_bytes();
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         command.args(["bench", "null", "--port", "0", "--value-bytes", &value_bytes.to_string()]);
         // The library that delays fsyncs is preloaded as for the other servers.
         command.envs(settings(setup, folder).env);

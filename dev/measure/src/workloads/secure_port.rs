@@ -2,11 +2,10 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::{ports, process, workspace};
+use compat::{Runner, ports, process};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
@@ -27,7 +26,7 @@ impl SecurePort {
     /// Returns an error if `rookeeper certs` fails.
     pub fn new(folder: &Path) -> Result<Self> {
         let certificates = folder.join("certs");
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         command.args(["certs", "--member", "127.0.0.1", "--client", "bench", "--dir"]);
         process::run_quiet(command.arg(&certificates), DEADLINE)?;
         Ok(Self { address: (Ipv4Addr::LOCALHOST, ports::free(1)).into(), certificates })

@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::workspace;
+use compat::Runner;
 use serde_json::Value;
 
 use super::secure_port::SecurePort;
@@ -50,12 +50,12 @@ impl Tool {
     }
 
     fn command_for(&self, name: &str, servers: &str) -> Command {
-        let mut command = Command::new(workspace::binary());
+        let mut command = Runner::rookeeper();
         command.args(["bench", name, "--json", "--timeout", TIMEOUT_S]);
         command.args(["--server", servers]);
         command.args(self.secure.iter().flat_map(SecurePort::client_options));
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        command
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.into()
     }
 
     /// Creates a tree. Returns its path and the report.

@@ -1,7 +1,6 @@
 //! The workloads of the failover and cloud sections. Each starts its own ensemble.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -12,7 +11,7 @@ use compat::curator_load::CuratorLoad;
 use compat::ensemble::{Ensemble, EnsembleBuilder};
 use compat::harness::usage::Usage;
 use compat::network::Network;
-use compat::{Server, Settings, process, workspace};
+use compat::{Runner, Server, Settings, process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 
@@ -271,6 +270,6 @@ fn epoch(ensemble: &Ensemble) -> Result<u32> {
 }
 
 fn purge(server: &Server) -> Result<()> {
-    let mut purge = Command::new(workspace::binary());
+    let mut purge = Runner::rookeeper();
     process::run_quiet(purge.arg("purge").arg(server.data_dir()).args(["-n", "3"]), DEADLINE)
 }

@@ -4,7 +4,7 @@ mod catch_up;
 mod snapshots;
 
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -12,7 +12,7 @@ use anyhow::{Result, anyhow, bail, ensure};
 use base::Prng;
 use compat::client::{Session, create_body, watch_body};
 use compat::harness::usage::Usage;
-use compat::{Server, workspace};
+use compat::{Runner, Server};
 use wire::{CreateMode, DeleteRequest, Limits, OpCode, WriteRequest};
 
 use super::Fixture;
@@ -124,7 +124,7 @@ impl Fixture<'_> {
     }
 
     fn export(&self) -> Result<Measurements> {
-        let mut export = Command::new(workspace::binary());
+        let mut export = Runner::rookeeper();
         export.args(["export", &format!("{ROOT}/0"), "--server", &self.address().to_string()]);
         let (started, mut peak_bytes) = (Instant::now(), 0);
         let mut child = export.stdout(Stdio::null()).spawn()?;
