@@ -1,6 +1,7 @@
 //! `xtask tidy`: checks of the project's structure that the compiler does not make.
 
 mod arrows;
+mod bare_starts;
 mod cycles;
 mod ledger;
 mod links;
@@ -47,6 +48,7 @@ pub fn run() -> Result<()> {
         cycles::check_families()?,
         map::check()?,
         sources::check()?,
+        bare_starts::check()?,
         portability::check()?,
         ledger::check()?,
         links::check()?,
