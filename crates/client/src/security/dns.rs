@@ -10,7 +10,7 @@ const REFRESH_INTERVAL: &str = "zookeeper.hostProvider.dnsSrvRefreshIntervalSeco
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DnsSettings {
-    /// The default is false, as in 3.9. It is true in 3.10 (C-245).
+    /// The default is false, as in 3.9. It is true in 3.10 (C-236).
     pub(crate) keeps_address_order: bool,
     pub(crate) srv_refresh_interval: Option<Duration>,
 }

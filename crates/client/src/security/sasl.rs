@@ -36,7 +36,7 @@ pub struct Sasl {
     /// The properties that select the server's principal.
     naming: Properties,
     canonicalizes: bool,
-    /// True if a server that is given as an address goes by its PTR name in any case (C-245).
+    /// True if a server that is given as an address goes by its PTR name in any case (C-236).
     allows_reverse_lookup: bool,
 }
 

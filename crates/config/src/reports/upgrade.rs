@@ -119,7 +119,7 @@ mod tests {
         }
     }
 
-    /// C-256
+    /// C-240
     #[test]
     fn both_changes_of_reconfiguration_are_named() {
         let notes = read_member(1, "reconfigEnabled=true").upgrade_notes;

@@ -1,6 +1,6 @@
 //! The records of the server's own JAAS logins, which ZooKeeper writes since 3.10.
 //!
-//! There is no `logout`, because a ticket stays in use until it is replaced (C-240).
+//! There is no `logout`, because a ticket stays in use until it is replaced (C-235).
 
 use super::record::{Actor, Event, Record, Verdict};
 

@@ -58,7 +58,7 @@ impl FollowerLag {
         self.servers.retain(|server, _| is_kept(*server));
     }
 
-    /// Records that a server's log is durable up to `zxid`. Every batch is sampled (C-250).
+    /// Records that a server's log is durable up to `zxid`. Every batch is sampled (C-237).
     pub(crate) fn record_ack(&mut self, from: ServerId, zxid: Zxid, now_ms: i64, to: &Recorder) {
         let Some(progress) = self.servers.get_mut(&from) else { return };
         if let Some((last, at_ms)) = first_after(&self.proposed, progress.acked)

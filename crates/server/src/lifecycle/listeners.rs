@@ -136,7 +136,7 @@ impl<A: Acceptors> ListenerSet<A> {
 
     /// Returns the addresses that could not be bound, with their errors.
     async fn reconcile(&mut self, wanted: &[Binding]) -> Vec<(Binding, String)> {
-        // Plaintext ends first, so that it does not depend on any other bind (C-256).
+        // Plaintext ends first, so that it does not depend on any other bind (C-240).
         if wanted.iter().all(|(kind, _)| *kind != PortKind::Client) {
             self.close_unwanted(PortKind::Client, wanted).await;
             self.acceptors.handle_dropped(PortKind::Client);

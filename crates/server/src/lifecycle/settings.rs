@@ -45,7 +45,7 @@ fn x509_scheme(config: &ServerConfig) -> X509Scheme {
 }
 
 /// The schemes of the client ports. They are fixed at the start, so they include `x509` if a
-/// reconfiguration can open a secure port (C-257).
+/// reconfiguration can open a secure port (C-241).
 fn client_schemes(config: &ServerConfig) -> Authenticator {
     let mut schemes = schemes(config);
     if matches!(config.tls.standby, Some(Ok(_))) {

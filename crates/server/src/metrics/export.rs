@@ -1,5 +1,5 @@
 //! Converts the metrics to families, with the names, types and labels of ZooKeeper's Prometheus
-//! provider. They are those of 3.9, also for the counters that 3.10 has added (C-251).
+//! provider. They are those of 3.9, also for the counters that 3.10 has added (C-238).
 
 use platform::memory::RssGauge;
 

@@ -65,7 +65,7 @@ pub(crate) fn peer_addresses(own: &MemberAddress, is_everywhere: bool) -> [Vec<L
 }
 
 /// Opens both ports, each on at least one of its addresses. An error names the address. A quorum
-/// address that another member shares stays closed until this server leads (C-255).
+/// address that another member shares stays closed until this server leads (C-239).
 pub(crate) async fn open_ports(ensemble: &Ensemble) -> Result<Ports, (String, io::Error)> {
     let open = async |addresses: Vec<ListenAddress>| {
         let mut listeners = Vec::new();

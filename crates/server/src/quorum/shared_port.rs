@@ -85,7 +85,7 @@ mod tests {
         shared.iter().map(ToString::to_string).collect()
     }
 
-    /// C-255
+    /// C-239
     #[tokio::test]
     async fn only_an_address_that_another_line_has_is_shared() {
         for (own, other, is_everywhere, expected) in [

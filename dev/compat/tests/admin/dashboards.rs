@@ -201,7 +201,7 @@ fn names_in_3_10(page: &str) -> BTreeSet<String> {
     names.map(rename).collect()
 }
 
-/// C-251
+/// C-238
 #[test]
 fn the_manuals_rule_renames_exactly_the_counters() -> Result<()> {
     let server = start(Kind::rookeeper(), &(prometheus_lines() + " enforceQuota=true"))?;

@@ -112,7 +112,7 @@ impl Scenario {
     }
 }
 
-/// By default, Java samples `ack_latency` for only one transaction in a thousand (C-250).
+/// By default, Java samples `ack_latency` for only one transaction in a thousand (C-237).
 fn settings(folder: &Path) -> Settings {
     let settings = Settings::new(folder).line("maxSessionTimeout=600000");
     settings.property("zookeeper.leader.ackLoggingFrequency=1")

@@ -1,4 +1,4 @@
-//! Members on one machine that have the same quorum port (C-255).
+//! Members on one machine that have the same quorum port (C-239).
 
 use anyhow::{Result, ensure};
 use compat::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};

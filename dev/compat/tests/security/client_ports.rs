@@ -1,4 +1,4 @@
-//! A reconfiguration adds, moves and drops the plain and the secure client port (C-256).
+//! A reconfiguration adds, moves and drops the plain and the secure client port (C-240).
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
@@ -250,7 +250,7 @@ fn a_store_that_blocks_delays_no_request() -> Result<()> {
     members.ensemble.session(1)?.sync("/")
 }
 
-/// C-257
+/// C-241
 #[test]
 fn late_tls_has_the_x509_scheme_and_reloads_its_stores() -> Result<()> {
     let lines = usual_lines() + " X509AuthenticationProvider.superUser=CN=root";

@@ -147,7 +147,7 @@ fn a_lookup_of_kdcs_gets_past_errors_or_names_them() -> Result<()> {
     })
 }
 
-/// C-245
+/// C-236
 #[test]
 fn the_principal_has_the_name_of_the_target() -> Result<()> {
     NameServer::run("dns_lookups::the_principal_has_the_name_of_the_target", |dns| {
@@ -325,7 +325,7 @@ fn a_lookup_may_outlast_a_connection_attempt() -> Result<()> {
     })
 }
 
-/// C-245
+/// C-236
 #[test]
 fn addresses_are_shuffled_unless_that_is_off() -> Result<()> {
     NameServer::run("dns_lookups::addresses_are_shuffled_unless_that_is_off", |dns| {

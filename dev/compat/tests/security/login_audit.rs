@@ -56,7 +56,7 @@ fn digest_logins_are_audited_as_in_java() -> Result<()> {
     Ok(())
 }
 
-/// C-240
+/// C-235
 #[test]
 fn kerberos_logins_and_renewals_are_audited() -> Result<()> {
     let mut kdc = Kdc::start()?;

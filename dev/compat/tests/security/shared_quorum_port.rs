@@ -1,4 +1,4 @@
-//! TLS and SASL on a quorum port that several members share (C-255).
+//! TLS and SASL on a quorum port that several members share (C-239).
 
 use std::fs;
 use std::path::Path;
