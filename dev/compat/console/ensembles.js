@@ -8,6 +8,7 @@ const languages = require("./languages.js");
 
 const [first, second, admin] = process.argv.slice(2);
 const cli = commandLine(first);
+const password = { ROOKEEPER_SASL_PASSWORD: "secret" };
 
 /** @param {Context["tab"]} tab @param {string} name */
 async function switchTo(tab, name) {
@@ -82,9 +83,8 @@ const scenarios = {
   },
 
   async "one ensemble's identity needs a token, and --read-only covers all"({ tab, page }) {
-    process.env.ROOKEEPER_SASL_PASSWORD = "secret";
     const ensembles = [`--ensemble=a=${first}`, `--ensemble=b=${second} --sasl-user 'ann lee'`];
-    const { url } = await commandLine(first).startConsole("--read-only", ...ensembles);
+    const { url } = await commandLine(first, password).startConsole("--read-only", ...ensembles);
     assert.match(url, /#token=/);
     await page.goto(url);
     await tab.see(".health", "read-only");
@@ -106,7 +106,7 @@ const scenarios = {
       [/SASL setting.* belongs to one/, "-Dzookeeper.ssl.keyStore.location=key.pem"],
     ]) {
       const line = ["console", "--listen=127.0.0.1:0", `--ensemble=a=${first}`, ...options];
-      assert.throws(() => commandLine(first).run(line), { status: 2, message });
+      assert.throws(() => commandLine(first, password).run(line), { status: 2, message });
     }
   },
 };

@@ -11,8 +11,8 @@ const DEADLINE_MS = 30_000;
 const children = [];
 
 /** The `rookeeper` command line for some servers. It stands for another user of the ensemble. */
-function commandLine(servers) {
-  const env = { PATH: process.env.PATH, ROOKEEPER_SERVER: servers };
+function commandLine(servers, variables = {}) {
+  const env = { PATH: process.env.PATH, ROOKEEPER_SERVER: servers, ...variables };
   const run = (args, input = "") =>
     execFileSync(process.env.ROOKEEPER_BIN, args, { env, input, timeout: DEADLINE_MS, stdio: "pipe" });
   function start(...args) {
