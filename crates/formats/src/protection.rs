@@ -4,7 +4,7 @@
 //! whom Java keeps out, so the server and the clients point it out.
 
 /// How the words of such keys begin, in lower case.
-const STEMS: [&str; 27] = [
+const STEMS: [&str; 30] = [
     "acl",
     "audit",
     "auth",
@@ -13,6 +13,7 @@ const STEMS: [&str; 27] = [
     "credential",
     "crl",
     "encrypt",
+    "enforce",
     "fips",
     "gss",
     "https",
@@ -29,6 +30,8 @@ const STEMS: [&str; 27] = [
     "sasl",
     "secur",
     "ssl",
+    "superdigest",
+    "superuser",
     "tls",
     "trust",
     "x509",

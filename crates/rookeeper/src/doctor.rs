@@ -236,7 +236,7 @@ fn print_configuration(config: &ServerConfig) {
     match &config.http.admin {
         Some(admin) => outln!("  admin server on {}:{}", admin.host, admin.port),
         None => outln!(
-            "  no admin server; Apache ZooKeeper opens port 8080 by default, Rookeeper with \
+            "  no admin server; ZooKeeper 3.5 to 3.9 open port 8080 by default, Rookeeper with \
              admin.enableServer=true"
         ),
     }

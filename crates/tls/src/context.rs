@@ -7,7 +7,7 @@ use std::{env, fmt};
 
 use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::{CryptoProvider, aws_lc_rs::default_provider};
-use rustls::pki_types::{ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, ClientConnection, ServerConfig, ServerConnection};
@@ -120,6 +120,15 @@ impl Context {
             }
         }
         result
+    }
+
+    /// Whether this endpoint trusts a client's chain, leaf first, that another endpoint has received.
+    /// No name is checked. It blocks while it checks revocation.
+    pub fn trusts_client(&self, chain: &[CertificateDer<'_>]) -> bool {
+        let verifier = self.verifier(Side::Server, None);
+        chain.split_first().is_some_and(|(leaf, rest)| {
+            verifier.verify(leaf, rest, Side::Client, UnixTime::now()).is_ok()
+        })
     }
 
     /// Whether a handshake can wait for DNS, a CRL or an OCSP responder, for several seconds. If

@@ -65,13 +65,16 @@ pub enum Purpose {
     ClientPort,
     /// The quorum and election ports, for dialing and accepting.
     Quorum,
+    /// The `x509` login at the admin server. It checks a certificate as a port for clients does,
+    /// and presents none.
+    AdminLogin,
 }
 
 impl Purpose {
     /// The prefix of the properties, without `zookeeper.`.
     pub fn prefix(self) -> &'static str {
         match self {
-            Self::Client | Self::ClientPort => "ssl.",
+            Self::Client | Self::ClientPort | Self::AdminLogin => "ssl.",
             Self::Quorum => "ssl.quorum.",
         }
     }
@@ -80,7 +83,7 @@ impl Purpose {
     pub fn sides(self) -> &'static [Side] {
         match self {
             Self::Client => &[Side::Client],
-            Self::ClientPort => &[Side::Server],
+            Self::ClientPort | Self::AdminLogin => &[Side::Server],
             Self::Quorum => &[Side::Server, Side::Client],
         }
     }
@@ -195,7 +198,7 @@ impl Settings {
         let (server_names, client_names) = parser.name_policies(fips_mode)?;
         let settings = Self {
             purpose,
-            key_store: parser.store("keyStore")?,
+            key_store: parser.store("keyStore")?.filter(|_| purpose != Purpose::AdminLogin),
             trust_store: parser.store("trustStore")?,
             client_key_store: parser.store_of(Side::Client, "client.keyStore")?,
             server_trust_store: parser.store_of(Side::Server, "server.trustStore")?,
@@ -219,7 +222,7 @@ impl Settings {
     /// to name members (C-060).
     fn require_stores(&self) -> Result<(), Error> {
         let purpose = self.purpose;
-        if purpose != Purpose::Client && self.key_store.is_none() {
+        if matches!(purpose, Purpose::ClientPort | Purpose::Quorum) && self.key_store.is_none() {
             let problem = "not set; name the file with this server's key and certificate";
             return Err(purpose.error("keyStore.location", problem));
         }
@@ -233,7 +236,7 @@ impl Settings {
             Purpose::ClientPort if self.client_auth == ClientAuth::Need => {
                 "not set; name the file with the clients' CA, or set ssl.clientAuth=none"
             }
-            Purpose::ClientPort | Purpose::Client => return Ok(()),
+            Purpose::ClientPort | Purpose::Client | Purpose::AdminLogin => return Ok(()),
         };
         match purpose.sides().iter().all(|side| self.trust_store_of(*side).is_some()) {
             true => Ok(()),
@@ -370,7 +373,11 @@ impl Parser<'_> {
             (Some(list), _, _) => ("enabledProtocols", list),
             (None, None | Some("TLS"), _)
             | (None, Some("TLSv1.3"), Purpose::Quorum)
-            | (None, Some("TLSv1.2"), Purpose::Client | Purpose::ClientPort) => {
+            | (
+                None,
+                Some("TLSv1.2"),
+                Purpose::Client | Purpose::ClientPort | Purpose::AdminLogin,
+            ) => {
                 return Ok(vec![&TLS13, &TLS12]);
             }
             // `ssl.protocol=TLSv1.3` excludes 1.2, as it does in Java before 3.9.6 (C-066).

@@ -65,6 +65,7 @@ mod tests {
             "ssl.keystore.location",
             "admin.requireAuth",
             "audit.readsToo",
+            "enforce.everything",
             "quorum.auth.kerberos.armor",
         ] {
             assert_eq!(count(&format!("{key}=s3cret"), ""), 1, "{key}");
@@ -73,6 +74,15 @@ mod tests {
         for key in ["auth.token", "ssl.pinnedKeys", "ssl.server.trustStore.location"] {
             assert_eq!(count(&format!("metricsProvider.{key}=s3cret"), ""), 1, "{key}");
         }
+    }
+
+    #[test]
+    fn a_key_that_no_zookeeper_reads_is_checked_and_gets_a_warning() {
+        let lines = "requireClientAuthScheme=sasl\njaasLoginRenew=3600000";
+        assert_eq!(count(lines, ""), 0);
+
+        let notices = fixtures::with_jaas(lines, None).unwrap().notices;
+        assert!(notices[0].text.contains("=sasl: this requires nothing"), "{notices:?}");
     }
 
     #[test]

@@ -32,7 +32,8 @@ pub fn upgrade_notes(settings: &Settings, config: &ServerConfig) -> Vec<String> 
     let note = |((change, release), Setting { origin, key, .. }): (Change, Setting)| {
         format!("{origin}: {key} {change} (if you upgrade from {})", release.describe())
     };
-    properties.chain(in_file).chain(dropped_ports(settings, config)).map(note).collect()
+    let later = [dropped_ports(settings, config), admin_login(settings, config)];
+    properties.chain(in_file).chain(later.into_iter().flatten()).map(note).collect()
 }
 
 /// The second change of `reconfigEnabled`, whose key describes the first.
@@ -42,6 +43,16 @@ fn dropped_ports(settings: &Settings, config: &ServerConfig) -> Option<(Change, 
 
     let text = "now lets a reconfig to ;;PORT end plaintext at once, even if TLS cannot start; a \
                 client port that a line drops closes with its connections";
+    Some(((text.to_owned(), Release::V0_3_0), setting))
+}
+
+/// The second change of `admin.needClientAuth`, after that of all `admin.*` keys.
+fn admin_login(settings: &Settings, config: &ServerConfig) -> Option<(Change, Setting)> {
+    let setting =
+        settings.find(&admin::CLIENT_AUTH).filter(|_| config.tls.admin_login.is_some())?;
+
+    let text = "now gives an x509 login only to a certificate that the clients' trust store \
+                accepts too, as Java does";
     Some(((text.to_owned(), Release::V0_3_0), setting))
 }
 

@@ -83,6 +83,12 @@ impl Access {
         })?;
         let allow_sasl_failure = settings.get(&ALLOW_FAILED);
 
+        if required_schemes.is_empty() {
+            let text =
+                "this requires nothing, in ZooKeeper either; set sessionRequireClientSASLAuth=true";
+            settings.warn(&super::inactive::REQUIRE_SCHEME, text);
+        }
+
         check_unknown_providers(settings, &required_schemes)?;
         access.sasl.warn_if_unusable(settings, required_schemes.iter().any(|it| it == "sasl"));
 

@@ -26,7 +26,7 @@ topic! { "Admin server";
     FORCE_HTTPS: Strict = property("admin.forceHttps").strict();
     /// Serve both HTTP and HTTPS.
     UNIFICATION: Strict = property("admin.portUnification").strict();
-    /// Require a trusted certificate from HTTPS clients.
+    /// Require a certificate that `ssl.quorum.trustStore` trusts from HTTPS clients.
     CLIENT_AUTH: Strict = property("admin.needClientAuth").strict();
     /// Enable the `snapshot` command.
     SNAPSHOT: Flag = property("admin.snapshot.enabled").flag(true);
@@ -116,7 +116,7 @@ pub(crate) fn warn_if_implicit(settings: &Settings, config: &ServerConfig) {
     let mut keys = settings.properties().iter().filter(|(name, _)| name.starts_with(PREFIX));
     let cause = match switch.as_ref().or_else(|| keys.next().map(|(_, setting)| setting)) {
         Some(Setting { origin, key, .. }) => format!("{origin}: {key}"),
-        None => "a start without a file".to_owned(),
+        None => "`server PORT DATADIR`".to_owned(),
     };
     let prefix = if settings.path().is_some() { "" } else { "-Dzookeeper." };
     settings.add_notice(Notice::warning(format!(

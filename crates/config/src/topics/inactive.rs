@@ -15,6 +15,7 @@ const fn always_on(key: Key) -> Key {
 
 pub const CANONICALIZE_HOSTS: Key = property("kerberos.canonicalizeHostNames");
 pub const OTHER_METRICS_KEYS: Key = file("metricsProvider.*");
+pub const REQUIRE_SCHEME: Key = property("requireClientAuthScheme");
 const TCP_KEEP_ALIVE: Flag = property("tcpKeepAlive")
     .flag(true)
     .new_effect("links between members use keepalive, whatever the value")
@@ -73,6 +74,8 @@ pub const INACTIVE: &[Key] = by_reason! {
     Unsupported("an observer master keeps no cache of its own; see commitLogCount") =>
         property("observerMaster.sizeLimit");
     Unsupported("hosts are compared as the server.N lines write them") => CANONICALIZE_HOSTS;
+    Ignored("many guides have it, but Apache ZooKeeper does not read it either") =>
+        REQUIRE_SCHEME, property("jaasLoginRenew");
     Ignored("only ZooKeeper's own tests use it") =>
         property("test.allowDiscontinuousProposals"), property("controllerPort"),
         define("zookeeper.clientPortAddress"), property("configuration");

@@ -71,6 +71,8 @@ pub struct Tls {
     pub quorum: Option<QuorumTls>,
     /// HTTPS of the admin server; `None` if it is off.
     pub admin: Option<tls::Settings>,
+    /// What the `x509` login at the admin server trusts; `None` if there is no such login.
+    pub admin_login: Option<tls::Settings>,
     /// HTTPS of the Prometheus endpoint; `None` if it is off.
     pub metrics: Option<tls::Settings>,
     /// True if ACLs may use the `x509` scheme.
@@ -122,16 +124,18 @@ impl Tls {
         let client = reader.client_tls(listen)?;
         let https = admin.filter(|admin| admin.scheme != Scheme::Http);
 
-        // A mistake in these settings must not stop a member that does not use them yet.
         let may_get_port = client.is_none() && ensemble.is_some_and(|it| it.files.is_some());
-        let standby = may_get_port.then(|| reader.client_port(false).map_err(|it| it.to_string()));
+        let standby = may_get_port.then(|| reader.standby_port());
 
+        let has_x509_scheme = client.is_some() || is_registered(settings, "X509");
+        let has_login = has_x509_scheme && https.is_some_and(|admin| admin.needs_client_auth);
         let tls = Tls {
-            has_x509_scheme: client.is_some() || is_registered(settings, "X509"),
+            has_x509_scheme,
             client,
             standby,
             quorum: if ensemble.is_some() { reader.quorum_tls()? } else { None },
             admin: https.map(|admin| reader.admin_tls(admin)).transpose()?,
+            admin_login: has_login.then(|| reader.admin_login()).transpose()?,
             metrics: None,
             // An empty value would match every certificate that has only alternative names.
             x509_super_user: settings.value(&SUPER_USER).filter(|it| !it.is_empty()),
@@ -220,6 +224,18 @@ impl Reader<'_> {
         self.client_port(is_unified).map(Some)
     }
 
+    /// A mistake in these settings must not stop a member that does not use them yet.
+    fn standby_port(&self) -> Result<ClientTls, String> {
+        let port = self.client_port(false).map_err(|error| error.to_string());
+        if let Err(error) = &port
+            && self.settings.property("zookeeper.ssl.keyStore.location").is_some()
+        {
+            let text = format!("a reconfig could not open a secure port: {error}");
+            self.settings.add_notice(Notice::warning(text));
+        }
+        port
+    }
+
     fn client_port(&self, is_unified: bool) -> Result<ClientTls, ConfigError> {
         if self.get("ssl.authProvider").is_some_and(|scheme| scheme.trim() != "x509") {
             let problem = "Java classes cannot be loaded, so only x509 is supported";
@@ -266,6 +282,13 @@ impl Reader<'_> {
         })
     }
 
+    /// An `x509` id names a client. So as in Java, the clients' trust store must vouch for it,
+    /// although the handshake has used that of the quorum ports.
+    fn admin_login(&self) -> Result<tls::Settings, ConfigError> {
+        let get = |key: &str| self.get(key);
+        tls::Settings::parse(Purpose::AdminLogin, &get).map_err(|error| self.locate(error))
+    }
+
     fn get(&self, key: &str) -> Option<String> {
         self.used.borrow_mut().insert(key.to_owned());
         self.settings.property(&format!("zookeeper.{key}")).map(|setting| setting.value)
@@ -278,13 +301,15 @@ impl Reader<'_> {
         }
     }
 
+    fn locate(&self, error: tls::Error) -> ConfigError {
+        let (tls::Error::Setting { key, problem } | tls::Error::File { key, problem, .. }) = error;
+        self.error(&key, &problem)
+    }
+
     fn parse(&self, purpose: Purpose) -> Result<tls::Settings, ConfigError> {
         check_jvm_restrictions(self.settings, purpose.prefix(), |key| self.get(key).is_some())?;
-        let parsed = tls::Settings::parse(purpose, &|key| self.get(key)).map_err(|error| {
-            let (tls::Error::Setting { key, problem } | tls::Error::File { key, problem, .. }) =
-                error;
-            self.error(&key, &problem)
-        })?;
+        let parsed =
+            tls::Settings::parse(purpose, &|key| self.get(key)).map_err(|it| self.locate(it))?;
         for notice in &parsed.notices {
             self.settings.add_notice(Notice::warning(notice));
         }

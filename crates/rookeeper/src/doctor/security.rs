@@ -32,6 +32,9 @@ impl SecurityReport {
         if let Some(client) = &config.tls.client {
             report.check_tls("TLS for clients", &client.settings, &hosts);
         }
+        if let Some(Ok(standby)) = &config.tls.standby {
+            report.check_standby(&standby.settings, &hosts);
+        }
         if let Some(login) = &config.access.sasl.login {
             report.lines.push(format!("SASL for clients: {}", login.mechanism()));
             report.check_own_ticket(&login.server, "clients");
@@ -52,6 +55,20 @@ impl SecurityReport {
     fn add(&mut self, is_error: bool, text: &str) {
         self.has_errors |= is_error;
         self.lines.push(format!("  {} {text}", if is_error { "error:" } else { "!" }));
+    }
+
+    /// Checks the stores of a secure port that a reconfiguration may add. No start reads them, and
+    /// no client depends on them yet, so their faults do not change the verdict.
+    fn check_standby(&mut self, settings: &Settings, hosts: &[&str]) {
+        const TITLE: &str = "TLS for clients, once a reconfig adds a secure port";
+        if let Err(error) = Context::load(settings.clone()) {
+            self.lines.push(TITLE.into());
+            return self.add(false, &format!("the port would stay closed: {error}"));
+        }
+
+        let mut standby = Self::default();
+        standby.check_tls(TITLE, settings, hosts);
+        self.lines.append(&mut standby.lines);
     }
 
     fn check_tls(&mut self, title: &str, settings: &Settings, hosts: &[&str]) {

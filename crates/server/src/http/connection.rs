@@ -7,17 +7,21 @@ use std::task::{Context, Poll, ready};
 use crate::net::send_buffer::Socket;
 use crate::net::transport::Transport;
 
-pub(super) struct HttpConnection(pub(super) Transport);
+pub(super) struct HttpConnection {
+    pub(super) transport: Transport,
+    /// The subject of the client's certificate, if that is good for a login.
+    pub(super) subject: Option<String>,
+}
 
 impl httpd::Connection for HttpConnection {
     fn poll_read(&self, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
-        self.0.poll_read(cx, buffer)
+        self.transport.poll_read(cx, buffer)
     }
 
     fn poll_write(&self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         loop {
-            ready!(self.0.poll_write_ready(cx))?;
-            match self.0.try_write(bytes) {
+            ready!(self.transport.poll_write_ready(cx))?;
+            match self.transport.try_write(bytes) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 written => return Poll::Ready(written),
             }
@@ -29,14 +33,14 @@ impl httpd::Connection for HttpConnection {
     }
 
     fn close_output(&self) {
-        self.0.shutdown(Shutdown::Write);
+        self.transport.shutdown(Shutdown::Write);
     }
 
     fn peer_subject(&self) -> Option<String> {
-        self.0.tls().and_then(|stream| stream.peer_subject())
+        self.subject.clone()
     }
 
     fn sends_hsts(&self) -> bool {
-        self.0.tls().is_some()
+        self.transport.tls().is_some()
     }
 }

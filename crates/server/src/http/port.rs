@@ -38,6 +38,8 @@ pub(crate) struct Port {
 
 pub(crate) struct PortTls {
     pub(crate) endpoint: Arc<TlsEndpoint>,
+    /// Judges the certificates that may log in. The handshake alone gives a client no identity.
+    pub(crate) login: Option<Arc<TlsEndpoint>>,
     /// True if the port also serves plaintext.
     pub(crate) is_unified: bool,
     /// Counts the plaintext connections.
@@ -92,8 +94,8 @@ impl Port {
             let task = spawn_local(async move {
                 let (port, service, failures) = &*shared;
                 let established = port.establish(socket, peer, failures);
-                if let Ok(Some(transport)) = timeout(port.idle_timeout, established).await {
-                    service.serve(&HttpConnection(transport), peer).await;
+                if let Ok(Some(connection)) = timeout(port.idle_timeout, established).await {
+                    service.serve(&connection, peer).await;
                 }
             });
 
@@ -114,20 +116,25 @@ impl Port {
         socket: TcpStream,
         peer: SocketAddr,
         failures: &HandshakeFailures,
-    ) -> Option<Transport> {
+    ) -> Option<HttpConnection> {
         socket.set_nodelay(true).ok()?;
-        let Some(tls) = &self.tls else { return Some(Transport::Plain(socket)) };
+        let plain = |socket| HttpConnection { transport: Transport::Plain(socket), subject: None };
+        let Some(tls) = &self.tls else { return Some(plain(socket)) };
 
         let cause = match is_tls_next(&socket).await.ok()? {
             false if tls.is_unified => {
                 tls.metrics.add(Counter::InsecureAdminCount, 1);
-                return Some(Transport::Plain(socket));
+                return Some(plain(socket));
             }
             false => "the client does not speak TLS".to_owned(),
             true => match tls.endpoint.accept(socket).await {
                 Ok(stream) => {
                     failures.record_success(peer.ip());
-                    return Some(Transport::Tls(stream));
+                    let subject = match &tls.login {
+                        Some(login) => login.clone().trusted_subject(&stream).await,
+                        None => None,
+                    };
+                    return Some(HttpConnection { transport: Transport::Tls(stream), subject });
                 }
                 Err(error) => describe_failure(&error),
             },

@@ -169,6 +169,7 @@ fn admin_port(admin: &Admin, tls: &ServerTls, metrics: &Metrics) -> Port {
         idle_timeout: Duration::from_millis(admin.idle_timeout_ms.into()),
         tls: (tls.admin.clone()).map(|endpoint| PortTls {
             endpoint,
+            login: tls.admin_login.clone(),
             is_unified,
             metrics: metrics.clone(),
         }),
@@ -178,7 +179,7 @@ fn admin_port(admin: &Admin, tls: &ServerTls, metrics: &Metrics) -> Port {
 fn metrics_ports(prometheus: &Prometheus, tls: &ServerTls, metrics: &Metrics) -> Vec<Port> {
     let is_unified = prometheus.scheme == Scheme::Unified;
     assert_eq!(tls.metrics.is_some(), prometheus.scheme != Scheme::Http, "HTTPS needs stores");
-    let secure = |endpoint| PortTls { endpoint, is_unified, metrics: metrics.clone() };
+    let secure = |endpoint| PortTls { endpoint, login: None, is_unified, metrics: metrics.clone() };
     let at = |port, tls| Port {
         name: "Prometheus endpoint",
         path: "/metrics".into(),

@@ -44,7 +44,7 @@ pub(crate) struct Verifier {
 }
 
 impl Verifier {
-    fn verify(
+    pub(crate) fn verify(
         &self,
         leaf: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],

@@ -46,7 +46,7 @@ fn only_an_authorized_voter_continues_alone_and_the_others_rejoin_it() {
         let mut run = Run::with_oracle(1, 2, 1);
         run.crash(other);
         run.converge();
-        assert_eq!(run.leaders(), []);
+        assert_eq!(run.leaders(), [0; 0]);
         run.answer(survivor, true);
         run.commit(8);
         run.assert_converged();
@@ -79,7 +79,7 @@ fn an_authorization_expires() {
     run.cluster.now_ms += 100;
     assert!(!run.commits(LEADER));
     run.converge();
-    assert_eq!(run.leaders(), []);
+    assert_eq!(run.leaders(), [0; 0]);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn the_oracle_has_no_say_among_three_voters() {
     (1..=3).map(ServerId).filter(|id| *id != leader).for_each(|id| run.crash(id));
     assert!(!run.commits(leader));
     run.converge();
-    assert_eq!(run.leaders(), []);
+    assert_eq!(run.leaders(), [0; 0]);
 }
 
 #[test]

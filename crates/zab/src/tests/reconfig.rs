@@ -228,7 +228,7 @@ fn the_old_quorum_alone_does_not_serve_while_a_change_is_pending() {
     run.change_to(&members(4..=6)).unwrap();
     (4..=6).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
     run.converge();
-    assert_eq!(run.leaders(), []);
+    assert_eq!(run.leaders(), [0; 0]);
     (4..=5).for_each(|id| run.cluster.act(Action::Start(ServerId(id))));
     run.converge();
     run.assert_voters(4..=6);
@@ -296,7 +296,7 @@ fn shrinking_to_the_survivors_works_once_each_has_the_new_list() {
     (3..=5).for_each(|id| run.cluster.act(Action::Crash(ServerId(id))));
     run.restart(2, list(1..=2).into());
     run.converge();
-    assert_eq!(run.leaders(), []);
+    assert_eq!(run.leaders(), [0; 0]);
     run.restart(1, list(1..=2).into());
     run.converge();
     run.assert_one_history(1);

@@ -133,5 +133,5 @@ pub fn create_certificates(binary: &Path, folder: &Path) -> Result<()> {
 }
 
 fn run(binary: &Path, words: &str, last: impl AsRef<std::ffi::OsStr>) -> Result<Output> {
-    Ok(Runner::new(binary).args(words.split(' ')).arg(last).output()?)
+    Runner::new(binary).args(words.split(' ')).arg(last).output()
 }

@@ -113,7 +113,9 @@ fn https_uses_the_quorum_stores_and_can_require_a_certificate() -> Result<()> {
     drop(server);
 
     let provider = "authProvider.1=org.apache.zookeeper.server.auth.X509AuthenticationProvider";
-    let server = serve(&format!("admin.forceHttps=true admin.needClientAuth=true {provider}"))?;
+    let server = serve(&format!(
+        "admin.forceHttps=true admin.needClientAuth=true {provider} ssl.trustStore.location={CA}"
+    ))?;
     let mut session = Session::open(server.addr(), 30_000)?;
     for n in 0..8 {
         session.create(&format!("/{n}"), &vec![0; 1_000_000], CreateMode::Persistent)?;

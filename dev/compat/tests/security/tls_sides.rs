@@ -1,11 +1,13 @@
 //! The stores that ZooKeeper 3.10 has for one side of a handshake, on that release and on ours.
 
+use std::io::{Read, Write};
+
 use anyhow::{Context, Result, ensure};
 use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Server, Workspace, wait_until};
+use compat::{JAVA, Kind, Release, Server, Workspace, ports, wait_until};
 
 use crate::tls_quorum::{respawn, settings};
-use crate::tls_support::{DEADLINE, LOCALHOST, Pki, wait_for_log, word};
+use crate::tls_support::{DEADLINE, LOCALHOST, Pki, connect, wait_for_log, word};
 
 const NEWEST: Kind = Kind::Java(Release::V3_10);
 
@@ -63,6 +65,69 @@ fn the_trust_store_of_the_accepting_side_is_reloaded() -> Result<()> {
 
     ensure!(word(&pki.client("outside")?, address, "ruok")? == "imok");
     ensure!(word(&pki.client("inside")?, address, "ruok").is_err());
+    Ok(())
+}
+
+/// The handshake of the admin port trusts the quorum's CA, which may be a public one.
+#[test]
+fn an_x509_login_at_the_admin_server_needs_the_trust_store_of_clients() -> Result<()> {
+    let pki = two_authorities()?;
+    pki.run("cat ca.crt private.crt > both.pem")?;
+    let admin = "admin.enableServer=true admin.forceHttps=true admin.needClientAuth=true \
+        admin.snapshot.enabled=true admin.serverAddress=127.0.0.1 ssl.quorum.trustStore.type=PEM \
+        ssl.quorum.keyStore.location=server.pem ssl.quorum.trustStore.location=both.pem \
+        serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory \
+        ssl.trustStore.type=PEM";
+
+    for (kind, store) in [
+        (JAVA, "ssl.trustStore"),
+        (Kind::rookeeper(), "ssl.trustStore"),
+        (Kind::rookeeper(), "ssl.server.trustStore"),
+    ] {
+        let port = ports::free(1);
+        let lines = format!("{admin} admin.serverPort={port} {store}.location=private.crt");
+        let server = Server::start(kind.clone(), &pki.settings(&lines)?.0.with_http_libraries())?;
+
+        for (client, expected) in [("outside", "401"), ("inside", "200")] {
+            let mut stream = connect(&pki.client(client)?, ([127, 0, 0, 1], port).into())?;
+            stream.write_all(
+                b"GET /commands/snapshot HTTP/1.1\r\nHost: localhost\r\nAuthorization: x509\r\n\r\n",
+            )?;
+            let mut start = [0; "HTTP/1.1 200".len()];
+            stream.read_exact(&mut start).with_context(|| server.log())?;
+
+            let start = String::from_utf8_lossy(&start);
+            ensure!(start.ends_with(expected), "{kind}, {store}, {client}: {start}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn doctor_checks_the_stores_that_a_reconfig_would_load() -> Result<()> {
+    let (here, pki) = (Workspace::without_server(), two_authorities()?);
+    let member = |id| {
+        format!("server.{id}=127.0.0.1:{}:{};{}\n", ports::free(1), ports::free(1), ports::free(1))
+    };
+    let config = format!(
+        "dataDir=.\ninitLimit=5\nsyncLimit=2\nreconfigEnabled=true\n{}{}",
+        member(1),
+        member(2)
+    );
+    here.write("myid", "1");
+    let store = pki.path("member.pem").display().to_string();
+
+    for (lines, expected) in [
+        (format!("{store}\nssl.clientAuth=none"), "once a reconfig adds a secure port; trusted"),
+        ("gone.pem\nssl.clientAuth=none".into(), "the port would stay closed: cannot use gone.pem"),
+        (store, "a reconfig could not open a secure port"),
+    ] {
+        here.write("zoo.cfg", format!("{config}ssl.keyStore.location={lines}"));
+
+        let report = here.stdout("rookeeper doctor zoo.cfg");
+
+        ensure!(report.contains(expected), "no {expected:?} in\n{report}");
+    }
     Ok(())
 }
 

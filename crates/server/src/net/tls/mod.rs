@@ -47,6 +47,8 @@ pub(crate) struct ServerTls {
     pub(crate) peers: PeerTls,
     /// HTTPS of the admin server.
     pub(crate) admin: Option<Arc<TlsEndpoint>>,
+    /// Judges the certificates of `x509` logins at the admin server.
+    pub(crate) admin_login: Option<Arc<TlsEndpoint>>,
     /// HTTPS of the Prometheus endpoint.
     pub(crate) metrics: Option<Arc<TlsEndpoint>>,
     /// Handshakes with clients that are in progress.
@@ -66,17 +68,26 @@ impl ServerTls {
         let client = client.map_or_else(OnceLock::new, OnceLock::from);
         let peers = config.quorum.as_ref().map(PeerTls::load).transpose()?.unwrap_or_default();
         let admin = config.admin.as_ref().map(TlsEndpoint::load).transpose()?;
+        let admin_login = config.admin_login.as_ref().map(TlsEndpoint::load).transpose()?;
         let mut metrics = config.metrics.as_ref().map(TlsEndpoint::load).transpose();
         if let Err(tls::Error::Setting { key, .. } | tls::Error::File { key, .. }) = &mut metrics {
             key.insert_str(0, "metricsProvider.");
         }
-        Ok(ServerTls { client, peers, admin, metrics: metrics?, ..ServerTls::default() })
+        Ok(ServerTls {
+            client,
+            peers,
+            admin,
+            admin_login,
+            metrics: metrics?,
+            ..ServerTls::default()
+        })
     }
 
     /// The endpoints whose stores are reloaded.
     pub(crate) fn reloaded(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
         let peers = self.peers.endpoint.iter().filter(|_| self.peers.reloads);
-        self.client.get().into_iter().chain(peers).chain(&self.admin).chain(&self.metrics)
+        let of_http = [&self.admin, &self.admin_login, &self.metrics].into_iter().flatten();
+        self.client.get().into_iter().chain(peers).chain(of_http)
     }
 }
 
@@ -174,6 +185,17 @@ impl TlsEndpoint {
                 }
             }
         }
+    }
+
+    /// Returns the subject of a client of another endpoint, if this one trusts its certificate too.
+    pub(crate) async fn trusted_subject(self: Arc<Self>, stream: &TlsStream) -> Option<String> {
+        let chain = stream.peer_chain();
+        let permit = self.steps.clone().acquire_owned().await.ok()?;
+        let is_trusted = spawn_blocking(move || {
+            let _permit = permit;
+            self.context.trusts_client(&chain)
+        });
+        is_trusted.await.ok()?.then(|| stream.peer_subject())?
     }
 
     /// Runs the server's side of a handshake. The caller limits the time.

@@ -99,6 +99,11 @@ impl TlsStream {
         tls::peer_subject(&self.session.lock().connection)
     }
 
+    /// The certificates that the peer has sent, leaf first.
+    pub(super) fn peer_chain(&self) -> Vec<tls::rustls::pki_types::CertificateDer<'static>> {
+        self.session.lock().connection.peer_certificates().unwrap_or_default().to_vec()
+    }
+
     /// The peer's certificate, if it sent one.
     pub(super) fn peer_certificate(&self) -> Option<tls::CertificateInfo> {
         tls::CertificateInfo::parse(self.session.lock().connection.peer_certificates()?.first()?)
