@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 
-use crate::process::run;
+use crate::process::{run, run_lines};
 use crate::workspace::{self, git, root};
 
 /// The progress of each soak run, one table row each.
@@ -17,7 +17,7 @@ const RECORD: &str = "target/campaigns.md";
 const SLICE_DEADLINE: Duration = Duration::from_secs(2 * 3600);
 
 /// Selects a suite that runs real servers.
-const REAL: &str = "--package=compat";
+const REAL: &str = "--package=rookeeper";
 
 /// A soak run of one suite.
 struct Campaign {
@@ -34,7 +34,7 @@ struct Campaign {
 const CAMPAIGNS: &[Campaign] = &[
     Campaign {
         name: "differential",
-        suite: &[REAL, "--test", "differential"],
+        suite: &[REAL, "--test", "interop", "differential::"],
         variable: "ROOKEEPER_OPERATIONS",
         slice: 50_000,
         total: 1_000_000,
@@ -42,7 +42,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "files",
-        suite: &[REAL, "--test", "cross_open"],
+        suite: &[REAL, "--test", "interop", "cross_open::"],
         variable: "ROOKEEPER_ROUNDS",
         slice: 10,
         total: 100,
@@ -50,7 +50,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "crash",
-        suite: &[REAL, "--test", "crash"],
+        suite: &[REAL, "--test", "server_slow", "disk::crash::"],
         variable: "ROOKEEPER_KILLS",
         slice: 20,
         total: 1000,
@@ -58,7 +58,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "history",
-        suite: &[REAL, "--test", "history", "standalone_server_passes"],
+        suite: &[REAL, "--test", "ensemble_slow", "history::standalone_server_passes"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 1000,
@@ -66,7 +66,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "members",
-        suite: &[REAL, "--test", "history", "members::"],
+        suite: &[REAL, "--test", "ensemble_slow", "history::members::"],
         variable: "ROOKEEPER_ROUNDS",
         slice: 1,
         total: 13,
@@ -74,7 +74,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "soak",
-        suite: &[REAL, "--test", "history", "soak::"],
+        suite: &[REAL, "--test", "ensemble_slow", "history::soak::"],
         variable: "ROOKEEPER_MINUTES",
         slice: 60,
         total: 60,
@@ -82,7 +82,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "replacements",
-        suite: &[REAL, "--test", "history", "replacing_every_member"],
+        suite: &[REAL, "--test", "ensemble_slow", "history::replacements::replacing_every_member"],
         variable: "ROOKEEPER_MIXED_ROUNDS",
         slice: 5,
         total: 10,
@@ -90,7 +90,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "kills",
-        suite: &[REAL, "--test", "ensemble", "servers_keep_acknowledged_writes_through_kills"],
+        suite: &[REAL, "--test", "ensemble_slow", "servers_keep_acknowledged_writes_through_kills"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
@@ -98,7 +98,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "partitions",
-        suite: &[REAL, "--test", "partitions", "packets_are_dropped"],
+        suite: &[REAL, "--test", "ensemble_slow", "packets_are_dropped"],
         variable: "ROOKEEPER_PARTITIONS",
         slice: 1,
         total: 9,
@@ -106,7 +106,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "older-releases",
-        suite: &[REAL, "--test", "migration", "from_older_releases"],
+        suite: &[REAL, "--test", "interop", "from_older_releases"],
         variable: "ROOKEEPER_RELEASES",
         slice: 6,
         total: 6,
@@ -114,7 +114,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "failovers",
-        suite: &[REAL, "--test", "ensemble", "mixed_ensemble_keeps"],
+        suite: &[REAL, "--test", "ensemble_slow", "mixed_ensemble_keeps"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
@@ -192,6 +192,8 @@ pub fn run_campaign(name: &str) -> Result<()> {
         "the working tree has uncommitted changes; commit them before running a campaign"
     );
     let binary = campaign.suite.contains(&REAL).then(workspace::use_release_build).transpose()?;
+    campaign.ensure_has_tests()?;
+
     let record = root().join(RECORD);
     fs::create_dir_all(root().join("target"))?;
     fs::File::options().create(true).append(true).open(&record)?;
@@ -203,14 +205,8 @@ pub fn run_campaign(name: &str) -> Result<()> {
         let seed = first_seed.wrapping_add(progress.done);
         eprintln!("{name}: {} of {} {}, seed {seed}", progress.done, campaign.total, campaign.unit);
         let begun = Instant::now();
-        // The default profile optimizes no checker.
-        let has_profile = campaign.suite.iter().any(|it| it.starts_with("--profile"));
-        let mut test = Command::new("cargo");
-        test.current_dir(root())
-            .args(["test", "--quiet"])
-            .args((!has_profile).then_some("--profile=ci"))
-            .args(campaign.suite)
-            .args(["--", "--nocapture"])
+        let mut test = campaign.command();
+        test.arg("--nocapture")
             .envs(binary.iter().map(|path| (workspace::BIN, path)))
             .env(campaign.variable, slice.to_string())
             .env(crate::workspace::FULL, "1")
@@ -226,6 +222,29 @@ pub fn run_campaign(name: &str) -> Result<()> {
 }
 
 impl Campaign {
+    /// The `cargo test` command, up to the arguments of the test program.
+    fn command(&self) -> Command {
+        // The default profile optimizes no checker.
+        let has_profile = self.suite.iter().any(|it| it.starts_with("--profile"));
+        let mut test = Command::new("cargo");
+        test.current_dir(root()).args(["test", "--quiet"]);
+        test.args((!has_profile).then_some("--profile=ci")).args(self.suite).arg("--");
+        test
+    }
+
+    /// Fails if the filter matches no test, because `cargo test` would pass.
+    fn ensure_has_tests(&self) -> Result<()> {
+        let mut has_tests = false;
+        let status = run_lines(self.command().arg("--list"), SLICE_DEADLINE, |line| {
+            has_tests |= line.ends_with(": test");
+        })?;
+
+        let arguments = self.suite.join(" ");
+        ensure!(status.success(), "failed to build `cargo test {arguments}`");
+        ensure!(has_tests, "`cargo test {arguments}` matches no test");
+        Ok(())
+    }
+
     /// Parses a row of the record, if it belongs to an unfinished run of this suite.
     fn progress(&self, row: &str) -> Option<Progress> {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();

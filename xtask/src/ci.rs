@@ -10,6 +10,7 @@ mod scenarios;
 mod scheduler;
 mod steps;
 mod suites;
+mod test_tree;
 
 use anyhow::{Result, bail, ensure};
 
@@ -24,7 +25,8 @@ const QUICK: &[&str] = &["format", "tidy", "lints", "unit"];
 /// The options of `cargo xtask ci`.
 #[derive(clap::Args, Default)]
 pub struct Options {
-    /// Run only this step or suite, and the builds that it needs. May be repeated.
+    /// Run only this step or suite, and the builds that it needs. A suite is a folder or file of
+    /// tests/, such as `ensemble`, `doctor` or `clients/kazoo`. May be repeated.
     #[arg(long, value_name = "STEP", value_delimiter = ',')]
     only: Vec<String>,
     /// Run only the tests whose name contains this text.
@@ -63,13 +65,11 @@ struct Selection {
 
 /// Runs the selected steps.
 pub fn run(options: &Options) -> Result<()> {
-    let suites = suites::names()?;
     if options.list {
         STEPS.iter().for_each(|step| println!("{:<15}{}", step.name, step.description));
-        println!("\nsuites: {}", suites.join(", "));
-        return Ok(());
+        return print_suites();
     }
-    let selection = select(options, &suites)?;
+    let selection = select(options, &test_tree::names()?)?;
     prerequisites::check(selection.steps.iter().flat_map(|step| step.requires))?;
     let seed = workspace::seed()?;
     let conditions = Conditions::from_environment()?.unwrap_or_else(|| Conditions::from_seed(seed));
@@ -87,6 +87,19 @@ pub fn run(options: &Options) -> Result<()> {
     };
     let outcomes = scheduler::run(&selection.steps, run_step, on_failure);
     report::print(&outcomes, seed, options.full)
+}
+
+/// Prints each subject with its parts.
+fn print_suites() -> Result<()> {
+    let paths = test_tree::paths()?;
+
+    println!("\nsuites: each folder and file of tests/, by its path or the end of its path");
+    for subject in paths.iter().filter(|path| !path.contains('/')) {
+        let inner = paths.iter().filter_map(|path| path.strip_prefix(&format!("{subject}/")));
+        let parts: Vec<&str> = inner.filter(|part| !part.contains('/')).collect();
+        println!("{subject:<15}{}", parts.join(", "));
+    }
+    Ok(())
 }
 
 fn select(options: &Options, known_suites: &[String]) -> Result<Selection> {

@@ -25,7 +25,6 @@ use clap::ValueEnum;
 
 use self::pgo::Profiler;
 use self::stage::Staged;
-pub use self::stage::lay_out;
 use self::toolchain::Toolchain;
 use crate::process;
 use crate::workspace::target;

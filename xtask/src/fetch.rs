@@ -9,7 +9,6 @@ mod debian;
 mod java;
 mod nextest;
 mod node;
-pub mod pins;
 mod python;
 
 use std::fs;
@@ -19,6 +18,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
+pub use devtools::pins;
 
 pub use self::conda::{conda_environment, is_on_path, program};
 pub use self::debian::containerd;

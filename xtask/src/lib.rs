@@ -1,4 +1,4 @@
-//! The implementation of `cargo xtask`, and helpers shared with the compatibility suites.
+//! The implementation of `cargo xtask`, and helpers that the checks on demand share.
 
 pub mod bench;
 pub mod campaign;

@@ -68,9 +68,9 @@ pub fn check() -> Result<()> {
     );
     run(build.env("CARGO_TARGET_DIR", folder()))?;
     let portable = folder().join("quick/rookeeper");
-    run_suites(&portable, "portable,crash,history")?;
-    run_suites(&portable, "recipes --test child_processes")?;
-    run_suites(&portable, "installation --test local_ensemble")?;
+    run_suites(&portable, "portable,disk/crash,ensemble/history")?;
+    run_suites(&portable, "commands/recipes --test child_processes")?;
+    run_suites(&portable, "local_ensemble")?;
 
     let wine = prepare_wine().context("cannot prepare Wine")?;
     let mut test = cross("test -p rookeeper -p rookeeper-platform --lib --test portable", WINDOWS)?;
@@ -79,7 +79,7 @@ pub fn check() -> Result<()> {
         "rookeeper",
         &format!(r#""$here/wine" "$here/{WINDOWS}/quick/rookeeper.exe""#),
     )?;
-    run_suites(&windows, "kazoo")?;
+    run_suites(&windows, "clients/kazoo")?;
     run(&mut cargo::test_build("build --example wine"))?;
     run(Command::new(cargo::test_program("examples/wine")).arg(portable).arg(windows))
 }

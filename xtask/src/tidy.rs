@@ -18,7 +18,7 @@ use anyhow::{Result, ensure};
 use crate::workspace::root;
 
 /// Folders that hold the project's own sources.
-const SOURCES: &[&str] = &["crates", "dev", "xtask"];
+const SOURCES: &[&str] = &["crates", "dev", "tests", "xtask"];
 
 /// The folders of the product's crates, and of those that only test and measure it.
 const CRATE_FOLDERS: [&str; 2] = ["crates", "dev"];

@@ -1,4 +1,4 @@
-//! Handshakes in memory, with generated certificates. `dev/compat/tests/security` has the stores of
+//! Handshakes in memory, with generated certificates. `tests/security` has the stores of
 //! keytool and openssl.
 
 use std::fs;

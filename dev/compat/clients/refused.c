@@ -1,4 +1,4 @@
-/* Runs the commands of tests/admin/refusals.rs. Argument: the server. */
+/* Runs the commands of tests/server/limits/refusals.rs. Argument: the server. */
 
 #include <semaphore.h>
 #include <stdio.h>

@@ -21,7 +21,7 @@ import org.apache.zookeeper.common.X509Util;
 import org.apache.zookeeper.common.ZKConfig;
 
 /**
- * The Java sides of `tests/security/tls_differential.rs`. Each input line is a side (`member` or
+ * The Java sides of `tests/security/tls/differential.rs`. Each input line is a side (`member` or
  * `peer`), a port to dial or `listen`, and settings. A side that accepts a peer sends it one byte.
  */
 public class Handshakes {

@@ -8,7 +8,7 @@ import org.apache.zookeeper.Op;
 import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooKeeper;
 
-/** Runs the commands of tests/admin/refusals.rs. Argument: the server. */
+/** Runs the commands of tests/server/limits/refusals.rs. Argument: the server. */
 public class Refused {
     static int set(ZooKeeper client, int count, int bytes) throws InterruptedException {
         CountDownLatch replies = new CountDownLatch(count);

@@ -6,7 +6,7 @@ import org.apache.curator.framework.recipes.cache.TreeCacheEvent;
 import org.apache.curator.framework.recipes.leader.LeaderLatch;
 import org.apache.curator.retry.RetryNTimes;
 
-/** A LeaderLatch and a TreeCache, for tests/admin/refusals.rs. Argument: the server. */
+/** A LeaderLatch and a TreeCache, for tests/server/limits/refusals.rs. Argument: the server. */
 @SuppressWarnings("deprecation") // TreeCache sets a watch on each znode, and is still in wide use.
 public class RefusedCurator {
     static volatile boolean isInitialized;

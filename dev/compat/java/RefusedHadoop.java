@@ -3,7 +3,7 @@ import java.util.Scanner;
 import org.apache.hadoop.ha.ActiveStandbyElector;
 import org.apache.zookeeper.ZooDefs.Ids;
 
-/** The elector of HDFS and YARN, for tests/admin/refusals.rs. Argument: the server. */
+/** The elector of HDFS and YARN, for tests/server/limits/refusals.rs. Argument: the server. */
 public class RefusedHadoop implements ActiveStandbyElector.ActiveStandbyElectorCallback {
     /** Hadoop's default. */
     static final int RETRIES = 3;

@@ -13,7 +13,7 @@ import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.client.ZKClientConfig;
 import org.apache.zookeeper.data.Id;
 
-/** Apache's client over TLS. It runs beside the stores that `tests/security/tls.rs` has made. */
+/** Apache's client over TLS. It runs beside the stores of `tests/security/tls/clients.rs`. */
 public class Secure {
     public static void main(String[] args) throws Exception {
         String server = args[0];

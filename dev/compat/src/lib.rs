@@ -1,7 +1,7 @@
 //! Test harness for running Rookeeper with Apache ZooKeeper and its clients.
 //!
-//! The suites are this package's integration tests. Run `cargo xtask fetch` first to download their
-//! dependencies. Each module imports only from those declared before it.
+//! The tests are in `tests/` of the root package. `cargo xtask fetch` downloads what they need
+//! beyond Rust. Each module imports only from those declared before it.
 
 pub mod harness;
 
@@ -39,6 +39,7 @@ pub use harness::server::{self, Server, Settings, StartFailure};
 pub use harness::status::{Status, four_letter_word};
 pub use harness::wait::{assert_soon, retry, wait_for, wait_until};
 pub use harness::{
-    availability_probe, client, curator_load, dir_checksum, http, javac, ports, process, workspace,
+    availability_probe, client, curator_load, dir_checksum, http, javac, ports, process,
+    standalone, workspace,
 };
 pub use test_bed::TestBed;

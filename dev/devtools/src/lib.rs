@@ -1,5 +1,7 @@
 //! Child processes, repository paths and the conditions of a test run, for `xtask` and `compat`.
 
 pub mod conditions;
+pub mod installation;
+pub mod pins;
 pub mod process;
 pub mod workspace;

@@ -12,7 +12,7 @@ use crate::workspace::{files, helm_charts, root};
 /// Runs shellcheck on the shell scripts of the packages, the image, the chart and the release build.
 pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
     let mut scripts: Vec<PathBuf> =
-        files(&["deploy", "dev/compat/packages", "dev/compat/src", "dev/compat/tls", "xtask"])?;
+        files(&["deploy", "dev/compat/packages", "dev/compat/src", "tests/security", "xtask"])?;
     scripts.retain(|path| is_shell_script(path, &fs::read(root().join(path)).unwrap_or_default()));
     job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))
 }
@@ -43,7 +43,7 @@ pub(super) fn charts(job: &mut Job) -> Result<()> {
     for chart in helm_charts()? {
         job.check(program(&pins::HELM)?.args(["lint", "--strict"]).arg(chart))?;
     }
-    let fixtures = files(&["crates/rookeeper/tests/release/fixtures/*/chart/*.yaml"])?;
+    let fixtures = files(&["tests/release/fixtures/*/chart/*.yaml"])?;
     ensure!(!fixtures.is_empty(), "no release has recorded chart values");
     fixtures.iter().try_for_each(|values| released_values(job, &root().join(values)))
 }

@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 
 use super::bare;
 use super::job::Job;
@@ -18,6 +19,9 @@ use super::report::TestResult;
 use crate::conditions::{CONDITIONS, Conditions};
 use crate::workspace::root;
 use crate::{cargo, fetch, process};
+
+/// nextest's settings, from the root.
+const SETTINGS: &str = ".config/nextest.toml";
 
 /// nextest's exit code when tests have failed.
 pub(super) const TESTS_FAILED: i32 = 100;
@@ -75,13 +79,14 @@ fn packages_list() -> PathBuf {
 
 /// Builds all tests and programs, and writes the lists that [`run`] needs.
 pub(super) fn build(job: &mut Job) -> Result<()> {
-    // The other examples are not run, and clippy checks them.
-    job.check(&mut cargo::test_build("build --tests --bins --example measure"))?;
+    // `--benches` adds the programs with `test = false`. The other examples are not run, and clippy
+    // checks them.
+    job.check(&mut cargo::test_build("build --tests --benches --bins --example measure"))?;
 
     let flags = cargo::test_build("");
     let mut list = Command::new(fetch::nextest());
-    list.current_dir(root()).args(["nextest", "list", "--tests", "--list-type=binaries-only"]);
-    list.args(["--message-format=json", "--cargo-quiet"]);
+    list.current_dir(root()).args(["nextest", "list", "--tests", "--benches"]);
+    list.args(["--list-type=binaries-only", "--message-format=json", "--cargo-quiet"]);
     // nextest has profiles of its own, and another name for cargo's.
     let arguments = flags.get_args().map(|argument| argument.to_string_lossy());
     list.args(arguments.map(|argument| argument.replace("--profile", "--cargo-profile")));
@@ -95,6 +100,42 @@ fn write_output(command: &mut Command, path: PathBuf) -> Result<()> {
     let status = process::run(command.stdout(File::create(&partial)?), LIST_DEADLINE)?;
     ensure!(status.success(), "`{}` failed with {status}", process::name(command));
     Ok(fs::rename(partial, path)?)
+}
+
+/// The program and the name of each test that matches `filter`.
+pub(super) fn list(filter: &str) -> Result<Vec<(String, String)>> {
+    let mut list = Command::new(fetch::nextest());
+    list.current_dir(root()).args(["nextest", "list", "--message-format=json"]);
+    list.arg("--binaries-metadata").arg(binaries_list());
+    list.arg("--cargo-metadata").arg(packages_list());
+
+    let mut json = String::new();
+    let status =
+        process::run_lines(list.args(["--filterset", filter]), LIST_DEADLINE, |line| json += line)?;
+    ensure!(status.success(), "nextest could not list the tests of `{filter}`");
+
+    let listing: Value = serde_json::from_str(&json)?;
+    let mut tests = Vec::new();
+    for (program, suite) in listing["rust-suites"].as_object().into_iter().flatten() {
+        let cases = suite["testcases"].as_object().into_iter().flatten();
+        let matching = cases.filter(|(_, case)| case["filter-match"]["status"] == "matches");
+        tests.extend(matching.map(|(name, _)| (program.clone(), name.clone())));
+    }
+    Ok(tests)
+}
+
+/// Fails unless a test matches `filter`.
+pub(super) fn ensure_matches(filter: &str) -> Result<()> {
+    ensure!(!list(filter)?.is_empty(), "no test matches `{filter}`");
+    Ok(())
+}
+
+/// Fails if a part of a filter in nextest's settings matches no test, which nextest accepts.
+pub(super) fn check_overrides() -> Result<()> {
+    let settings = fs::read_to_string(root().join(SETTINGS))?;
+    let filters =
+        settings.lines().filter_map(|it| it.strip_prefix("filter = \"")?.strip_suffix('"'));
+    filters.flat_map(|filter| filter.split(" | ")).try_for_each(ensure_matches).context(SETTINGS)
 }
 
 /// Runs tests and adds their results to the job.
@@ -139,7 +180,7 @@ pub(super) fn run(job: &mut Job, runs: &[Run]) -> Result<()> {
     Ok(())
 }
 
-/// Parses nextest's `PASS [   0.012s] ( 3/40) compat::shell typing::completes_paths`.
+/// Parses nextest's `PASS [   0.012s] ( 3/40) rookeeper::server typing::completes_paths`.
 fn parse_status_line(line: &str) -> Option<TestResult> {
     let (status, rest) = line.trim_start().split_once(" [")?;
     let has_passed = match status {
@@ -162,13 +203,13 @@ mod tests {
     #[test]
     fn status_lines_are_parsed() {
         let parse = |line| parse_status_line(line).map(|it| (it.binary, it.name, it.has_passed));
-        let result = |has_passed| Some(("compat::shell".into(), "a::b".into(), has_passed));
-        assert_eq!(parse("        PASS [   0.012s] ( 3/40) compat::shell a::b"), result(true));
-        assert_eq!(parse("        FAIL [  10.000s] compat::shell a::b"), result(false));
-        assert_eq!(parse("     SIGABRT [   0.012s] (40/40) compat::shell a::b"), result(false));
-        assert_eq!(parse("        SLOW [> 60.000s] (─────) compat::shell a::b"), None);
+        let result = |has_passed| Some(("rookeeper::server".into(), "a::b".into(), has_passed));
+        assert_eq!(parse("        PASS [   0.012s] ( 3/40) rookeeper::server a::b"), result(true));
+        assert_eq!(parse("        FAIL [  10.000s] rookeeper::server a::b"), result(false));
+        assert_eq!(parse("     SIGABRT [   0.012s] (40/40) rookeeper::server a::b"), result(false));
+        assert_eq!(parse("        SLOW [> 60.000s] (─────) rookeeper::server a::b"), None);
         assert_eq!(parse("     Summary [   1.000s] 40 tests run: 40 passed"), None);
-        let took = parse_status_line("PASS [  10.500s] compat::shell a::b").unwrap().took;
+        let took = parse_status_line("PASS [  10.500s] rookeeper::server a::b").unwrap().took;
         assert_eq!(took, Some(Duration::from_millis(10_500)));
     }
 }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::steps::{SUITES, Step};
+use super::test_tree::subject_of;
 use crate::conditions::CONDITIONS;
 use crate::workspace::SEED;
 
@@ -42,7 +43,7 @@ impl Status {
 /// The result of one test.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct TestResult {
-    /// nextest's id of the test program, such as `compat::kazoo`.
+    /// nextest's id of the test program, such as `rookeeper::interop`.
     pub(super) binary: String,
     pub(super) name: String,
     pub(super) has_passed: bool,
@@ -88,7 +89,7 @@ impl Outcome {
             let Some(conditions) = &test.conditions else {
                 return format!("{ci} --only {} --test {name}", step.name);
             };
-            let suite = test.binary.split_once("::").map_or(SUITES, |(_, suite)| suite);
+            let suite = subject_of(&test.binary).unwrap_or(SUITES);
             format!("{CONDITIONS}={conditions} {ci} --only {suite} --test {name}")
         };
 
@@ -183,9 +184,10 @@ mod tests {
 
     #[test]
     fn a_failure_is_repeated_as_narrowly_as_possible() {
-        let tests = [("compat::shell", "a::b", false), ("compat::shell", "c", true)];
+        let tests =
+            [("rookeeper::server_slow", "a::b", false), ("rookeeper::server_slow", "c", true)];
         for step in ["suites", "conditions"] {
-            let expected = "ROOKEEPER_CONDITIONS=tls ci --only shell --test a::b";
+            let expected = "ROOKEEPER_CONDITIONS=tls ci --only server --test a::b";
             assert_eq!(repeat(step, &tests), [expected]);
         }
         assert_eq!(

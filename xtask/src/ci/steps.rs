@@ -384,10 +384,8 @@ mod tests {
 
     #[test]
     fn suites_are_found_and_no_step_hides_one() {
-        let suites = suites::names().unwrap();
-        assert!(
-            ["kazoo", "process", "release"].iter().all(|name| suites.contains(&(*name).into()))
-        );
+        let suites = super::super::test_tree::names().unwrap();
+        assert!(["kazoo", "server", "release"].iter().all(|name| suites.contains(&(*name).into())));
         assert!(STEPS.iter().all(|step| !suites.contains(&step.name.into())));
     }
 }

@@ -1,46 +1,46 @@
 //! The steps that run the suites: all under one set of conditions, and some under many.
 
-use std::fs;
-
 use anyhow::Result;
 
 use super::job::Job;
 use super::nextest::{self, Run};
 use super::steps::{EVERY_PAIR, binary_under_test};
+use super::test_tree;
 use crate::conditions::Conditions;
-use crate::workspace::{BIN, root};
+use crate::workspace::BIN;
 
-/// The tests that drive the binary, as a nextest filter.
-pub(super) const SUITE_TESTS: &str = "package(=compat) | (package(=rookeeper) & kind(test))";
+/// The tests that start real processes, as a nextest filter.
+pub(super) const SUITE_TESTS: &str =
+    "package(=compat) | ((package(=rookeeper) | package(=xtask)) & kind(test))";
 
-/// The tests of the Java, Curator, kazoo, C, Node.js and Rust clients.
-const CLIENT_TESTS: &str = "binary(=java_client) | binary(=c_client) | binary(=node_client) \
-    | (binary(=recipes) & test(/^(curator|kazoo)::/)) \
-    | (binary(=library) - test(/^recipes::scale::/))";
+/// The suites of the Java, Curator, kazoo, C, Node.js and Rust clients.
+const CLIENT_SUITES: &[&str] = &[
+    "commands/recipes/kazoo",
+    "interop/clients/c",
+    "interop/clients/java",
+    "interop/clients/node",
+    "interop/recipes/curator",
+    "interop/recipes/kazoo",
+];
 
-/// The tests that run only once for each number of threads. The crash tests and the history checks
-/// take no other condition, and kazoo's own suite takes minutes.
-const LONG_TESTS: &str = "binary(=crash) | binary(=history) | test(=kazoo_passes_its_own_suite)";
+/// The tests of the Rust client and its recipes on one server.
+const LIBRARY_TESTS: &str = "(binary_id(=rookeeper::library) - test(/^recipes::scale::/))";
 
-/// The names of the suites: the test targets of `compat` and of the root package.
-pub(super) fn names() -> Result<Vec<String>> {
-    let mut names = Vec::new();
-    for folder in ["dev/compat/tests", "crates/rookeeper/tests"] {
-        for entry in fs::read_dir(root().join(folder))? {
-            let path = entry?.path();
-            if path.extension().is_some_and(|it| it == "rs") || path.join("main.rs").exists() {
-                names.extend(path.file_stem().map(|stem| stem.to_string_lossy().into_owned()));
-            }
-        }
-    }
-    names.sort();
-    Ok(names)
-}
+/// The suites that run only once for each number of threads, because they take no other condition.
+const LONG_SUITES: &[&str] = &["server/disk/crash", "ensemble/history"];
+
+/// This test also runs only that often, because it takes minutes.
+const LONG_TEST: &str = "test(=clients::kazoo::kazoo_passes_its_own_suite)";
 
 /// Runs the chosen suites under the run's conditions.
 pub(super) fn run(job: &mut Job) -> Result<()> {
-    let chosen: Vec<String> = job.suites.iter().map(|name| format!("binary(={name})")).collect();
-    let chosen = if chosen.is_empty() { "all()".into() } else { chosen.join(" | ") };
+    let chosen = if job.suites.is_empty() {
+        test_tree::ensure_all_built(&nextest::list(SUITE_TESTS)?)?;
+        nextest::check_overrides()?;
+        "all()".into()
+    } else {
+        any_of(job.suites, &[])?
+    };
 
     let runs = runs(job, &chosen, job.conditions)?;
     nextest::run(job, &runs)
@@ -52,27 +52,42 @@ pub(super) fn run_under_every_pair(job: &mut Job) -> Result<()> {
         job.print("skipped; it needs --full");
         return Ok(());
     }
+    let client_tests = any_of(CLIENT_SUITES, &[LIBRARY_TESTS])?;
+    let long_tests = any_of(LONG_SUITES, &[LONG_TEST])?;
 
     let mut all = Vec::new();
     let mut thread_counts = Vec::new();
     for conditions in Conditions::pairwise() {
-        let mut filter = CLIENT_TESTS.to_owned();
+        let mut filter = client_tests.clone();
         if !thread_counts.contains(&conditions.threads) {
             thread_counts.push(conditions.threads);
-            filter = format!("{filter} | {LONG_TESTS}");
+            filter = format!("{filter} | {long_tests}");
         }
         all.extend(runs(job, &filter, conditions)?);
     }
     nextest::run(job, &all)
 }
 
-/// The runs for the suites' tests that match `filter`. The root package's are part of `cargo test`.
+/// One filter for these suites and further filters. Each must match a test, or else a renamed test
+/// would no longer run, unnoticed.
+fn any_of(suites: &[impl AsRef<str>], further: &[&str]) -> Result<String> {
+    let filters = suites.iter().map(|name| test_tree::filter(name.as_ref()));
+    let mut filters = filters.collect::<Result<Vec<_>>>()?;
+    filters.extend(further.iter().map(|&filter| filter.to_owned()));
+
+    filters.iter().try_for_each(|filter| nextest::ensure_matches(filter))?;
+    Ok(filters.join(" | "))
+}
+
+/// The runs for the suites' tests that match `filter`. Those of `cargo test` get the bare machine.
 fn runs(job: &Job, filter: &str, conditions: Conditions) -> Result<[Run; 2]> {
     let binary = binary_under_test(job)?;
-    let of = |package: &str| Run {
+    let default_programs = test_tree::default_programs()?;
+
+    let of = |programs: &str| Run {
         variables: vec![(BIN, binary.clone().into())],
         conditions: Some(conditions),
-        ..Run::new("suites", format!("({SUITE_TESTS}) & package(={package}) & ({filter})"))
+        ..Run::new("suites", format!("({SUITE_TESTS}) & ({programs}) & ({filter})"))
     };
-    Ok([of("compat"), Run { is_bare: true, ..of("rookeeper") }])
+    Ok([of(&format!("not ({default_programs})")), Run { is_bare: true, ..of(&default_programs) }])
 }

@@ -5,22 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use devtools::installation::lay_out;
 
 use super::{Arch, VERSION, binary, licenses, output_folder, output_of, toolchain};
-use crate::workspace::{git, root};
-
-/// Folders and files that are copied unchanged.
-const PARTS: &[&str] = &[
-    "bin",
-    "conf",
-    "deploy",
-    "docs",
-    "README.md",
-    "README.zh-CN.md",
-    "CHANGELOG.md",
-    "SECURITY.md",
-    "LICENSE",
-];
+use crate::workspace::git;
 
 /// Each shell, and where it looks for completions below an installation prefix.
 const COMPLETIONS: &[(&str, &str)] = &[
@@ -32,7 +20,7 @@ const COMPLETIONS: &[(&str, &str)] = &[
 /// A complete installation for one architecture.
 pub(super) struct Staged {
     pub(super) arch: Arch,
-    /// Has [`PARTS`], the stripped `bin/rookeeper`, [`COMPLETIONS`], `share/man/man1` and
+    /// Has the files of [`lay_out`] with a stripped binary, [`COMPLETIONS`], `share/man/man1` and
     /// `THIRD-PARTY-LICENSES.txt`.
     pub(super) folder: PathBuf,
     /// The oldest glibc that the binary runs on.
@@ -80,32 +68,4 @@ fn timestamp() -> Result<u64> {
         .or_else(|_| git(&["log", "-1", "--format=%ct"]))
         .context("outside a git checkout, set SOURCE_DATE_EPOCH")?;
     seconds.parse().with_context(|| format!("SOURCE_DATE_EPOCH={seconds} is not a number"))
-}
-
-/// Creates an installation in `folder` with this binary.
-///
-/// # Errors
-/// Returns an error if a file cannot be copied.
-pub fn lay_out(folder: &Path, binary: &Path) -> Result<()> {
-    for part in PARTS {
-        copy(&root().join(part), &folder.join(part))?;
-    }
-    let installed = folder.join("bin/rookeeper");
-    fs::copy(binary, installed).with_context(|| binary.display().to_string())?;
-    Ok(())
-}
-
-/// Copies a file or a folder, without the scripts for Windows.
-fn copy(from: &Path, to: &Path) -> Result<()> {
-    if !from.is_dir() {
-        return fs::copy(from, to).map(drop).with_context(|| from.display().to_string());
-    }
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        if entry.path().extension().is_none_or(|it| it != "cmd") {
-            copy(&entry.path(), &to.join(entry.file_name()))?;
-        }
-    }
-    Ok(())
 }

@@ -11,7 +11,7 @@ use super::{files, text};
 const LEDGER: &str = "docs/reference/compatibility.md";
 
 /// The folders that are searched for citations.
-const CITING: &[&str] = &["crates", "dev"];
+const CITING: &[&str] = &["crates", "dev", "tests"];
 
 /// The extensions of the files that are searched.
 const ENDS: &[&str] = &["rs", "java", "js", "toml"];

@@ -19,7 +19,7 @@ pub(super) fn check() -> Result<Vec<String>> {
             problems.push(format!("{} links to {link}, which does not exist", page.display()));
         }
     }
-    for file in files(&["bin", "conf", "crates", "deploy", ":!*.md", ":!*/fixtures/*"])? {
+    for file in files(&["bin", "conf", "crates", "deploy", "tests", ":!*.md", ":!*/fixtures/*"])? {
         let bytes = fs::read(root().join(&file))?;
         for page in named_pages(&String::from_utf8_lossy(&bytes)) {
             if !exists(&root().join("README.md"), page) {

@@ -1,4 +1,4 @@
-//! Tests without a KDC: they issue their own tickets. `dev/compat/tests/security` has MIT's KDC.
+//! Tests without a KDC: they issue their own tickets. `tests/security` has MIT's KDC.
 
 use std::fs;
 use std::path::Path;

@@ -59,7 +59,7 @@ fn path() -> PathBuf {
 }
 
 fn folder() -> PathBuf {
-    workspace::root().join("dev/compat/configuration")
+    workspace::root().join("tests/configuration")
 }
 
 /// One configuration.

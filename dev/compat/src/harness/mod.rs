@@ -15,6 +15,7 @@ pub mod kind;
 pub mod ports;
 pub mod server;
 pub mod server_conditions;
+pub mod standalone;
 pub mod status;
 pub mod usage;
 

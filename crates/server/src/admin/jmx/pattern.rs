@@ -127,7 +127,7 @@ impl Groups<'_> {
 mod tests {
     use super::*;
 
-    /// Each row has a pattern, a line, and the groups that Java captures. The suite `admin` runs
+    /// Each row has a pattern, a line, and the groups that Java captures. The suite `metrics` runs
     /// patterns of each kind in the real agents.
     #[test]
     fn groups_are_those_of_java() {

@@ -1,0 +1,64 @@
+//! The command line against a real server, in the families of `crates/cli`.
+//!
+//! These tests are fast and need only the build tools. `slow.rs` lists the others.
+
+#![cfg(target_os = "linux")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
+
+mod bench;
+mod runbooks;
+
+mod common {
+    mod connection;
+    mod contract;
+    mod help;
+    mod options;
+    pub mod tls_ports;
+}
+
+mod data {
+    mod backup;
+    mod history;
+    mod records;
+    pub mod undo;
+}
+
+mod doctor {
+    mod differences;
+    mod limits_file;
+    mod missing_answers;
+    mod remedy;
+    mod tls_and_sasl;
+    mod verdict;
+}
+
+mod ensemble {
+    mod certs;
+    mod local_cluster;
+    mod operators;
+    mod session_logs;
+    pub mod sessions_and_top;
+    mod status;
+    pub mod unanswered;
+}
+
+mod shell {
+    mod scripts;
+}
+
+mod subtrees {
+    mod applications;
+    mod cleanup_undo;
+    mod copies;
+    mod import;
+    pub mod interruptions;
+    mod permissions;
+    pub mod space;
+    mod subcommands;
+}
+
+mod znodes {
+    mod large_trees;
+    mod operations;
+    mod silent_changes;
+}

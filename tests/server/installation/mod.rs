@@ -1,0 +1,191 @@
+//! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
+
+mod chart_templates;
+mod image_variables;
+mod server_script;
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use compat::{Runner, ports, retry, workspace};
+use devtools::installation::lay_out;
+
+/// Limit on waiting for servers to start and form a quorum.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// An unpacked archive in which tests run shell commands.
+struct Installation {
+    folder: tempfile::TempDir,
+}
+
+impl Installation {
+    fn new() -> Result<Installation> {
+        let folder = tempfile::tempdir()?;
+        lay_out(folder.path(), &workspace::binary())?;
+        Ok(Installation { folder })
+    }
+
+    fn path(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Runs a shell line. Returns its combined stdout and stderr, and whether it succeeded.
+    fn run(&self, line: &str) -> Result<(String, bool)> {
+        let mut shell = Runner::new("bash");
+        let output =
+            shell.args(["-c", &format!("{line} 2>&1")]).current_dir(self.path()).output()?;
+        Ok((String::from_utf8_lossy(&output.stdout).into_owned(), output.status.success()))
+    }
+
+    fn expect_output(&self, line: &str, expected: &str) -> Result<()> {
+        let (printed, succeeds) = self.run(line)?;
+        ensure!(succeeds && printed.contains(expected), "{line}: {printed}");
+        Ok(())
+    }
+
+    fn wait_for_output(&self, line: &str, expected: &str) -> Result<()> {
+        retry(&format!("{line} prints {expected}"), TIMEOUT, || {
+            let (printed, _) = self.run(line)?;
+            ensure!(printed.contains(expected), "{printed}");
+            Ok(())
+        })
+    }
+}
+
+impl Drop for Installation {
+    fn drop(&mut self) {
+        // Kill the servers that the test left running.
+        let pids = "for pid in $(find . -name zookeeper_server.pid); do kill -9 $(cat $pid); done";
+        let _ = self.run(pids);
+    }
+}
+
+#[test]
+fn standalone_server() -> Result<()> {
+    let installation = Installation::new()?;
+    let port = ports::free(1);
+    let set = |key: &str, value: &str| format!("sed -i 's|^{key}=.*|{key}={value}|' conf/zoo.cfg");
+    installation.expect_output("cp conf/zoo_sample.cfg conf/zoo.cfg", "")?;
+    installation.expect_output(&set("dataDir", "data"), "")?;
+    installation.expect_output(&set("clientPort", &port.to_string()), "")?;
+    installation.expect_output("bin/zkServer.sh version", "3.9")?;
+    let (printed, succeeds) = installation.run("bin/zkServer.sh status")?;
+    ensure!(!succeeds && printed.contains("Error contacting service."), "{printed}");
+    installation.expect_output("bin/zkServer.sh start", "Starting zookeeper ... STARTED")?;
+    let (printed, succeeds) = installation.run("bin/zkServer.sh start")?;
+    ensure!(!succeeds && printed.contains("already running as process"), "{printed}");
+    installation.wait_for_output("bin/zkServer.sh status", "Mode: standalone")?;
+    let shell = format!("bin/zkCli.sh -server 127.0.0.1:{port}");
+    installation.expect_output(&format!("{shell} create /first hello"), "Created /first")?;
+    installation.expect_output(
+        &format!("printf 'ls /\\nget /first\\nquit\\n' | {shell}"),
+        "[first, zookeeper]\nhello",
+    )?;
+    installation.expect_output("ls logs", ".log\n")?;
+    installation.expect_output("bin/zkServer.sh stop", "Stopping zookeeper ... STOPPED")?;
+    installation.expect_output("bin/zkServer.sh stop", "no zookeeper to stop")?;
+    let newest = "data/version-2/$(ls -t data/version-2 | grep log | head -n 1)";
+    installation
+        .expect_output(&format!("bin/zkTxnLogToolkit.sh {newest}"), "create /first,hello,")?;
+    let snapshot = "data/version-2/$(ls -t data/version-2 | grep snapshot | head -n 1)";
+    installation.expect_output(&format!("bin/zkSnapShotToolkit.sh {snapshot}"), "ZNode Details")?;
+    installation.expect_output(
+        &format!("bin/zkSnapshotRecursiveSummaryToolkit.sh {snapshot} / 1"),
+        "children: ",
+    )?;
+    installation.expect_output("bin/zkCleanup.sh -n 3", "")
+}
+
+#[test]
+fn three_servers() -> Result<()> {
+    let installation = Installation::new()?;
+    let first = ports::free(9);
+    for number in 1..=3_u16 {
+        let lines = [
+            "tickTime=2000".to_owned(),
+            format!("dataDir={}/zk{number}", installation.path().display()),
+            format!("clientPort={}", first + number - 1),
+            "initLimit=5".to_owned(),
+            "syncLimit=2".to_owned(),
+        ];
+        let server = |n: u16| format!("server.{n}=localhost:{}:{}", first + 2 + n, first + 5 + n);
+        let lines = lines.into_iter().chain((1..=3).map(server)).collect::<Vec<_>>().join("\\n");
+        installation.expect_output(&format!("printf '{lines}\\n' > conf/zoo{number}.cfg"), "")?;
+        // Guides use both ways to write `myid`.
+        match number {
+            1 => installation.expect_output(
+                &format!("ZOOCFG=zoo1.cfg bin/zkServer-initialize.sh --myid={number}"),
+                "Using myid of 1",
+            )?,
+            _ => installation
+                .expect_output(&format!("mkdir zk{number}; echo {number} > zk{number}/myid"), "")?,
+        }
+    }
+    for number in 1..=3 {
+        installation.expect_output(&format!("bin/zkServer.sh start zoo{number}.cfg"), "STARTED")?;
+    }
+    let mode =
+        "for n in 1 2 3; do bin/zkServer.sh status zoo$n.cfg; done | grep Mode | sort | xargs";
+    installation.wait_for_output(mode, "Mode: follower Mode: follower Mode: leader")?;
+    let shell = |n: u16| format!("bin/zkCli.sh -server localhost:{}", first + n - 1);
+    installation.expect_output(&format!("{} create /shared 1", shell(1)), "Created /shared")?;
+    installation.expect_output(
+        &format!("printf 'sync /\\nget /shared\\n' | {}", shell(3)),
+        "Sync is OK\n1",
+    )?;
+    for number in 1..=3 {
+        installation.expect_output(&format!("bin/zkServer.sh stop zoo{number}.cfg"), "STOPPED")?;
+    }
+    Ok(())
+}
+
+/// Runs each command in `docs/getting-started.md` and checks its documented output.
+#[test]
+fn guide_commands_print_the_documented_output() -> Result<()> {
+    let installation = Installation::new()?;
+    let first = ports::free(9);
+    let used = [2181_u16, 2182, 2183, 2888, 2889, 2890, 3888, 3889, 3890];
+    // The guide's ports may be in use, so substitute free ones.
+    let free = |text: &str| {
+        used.iter().zip(first..).fold(text.to_owned(), |text, (port, free)| {
+            text.replace(&port.to_string(), &free.to_string())
+        })
+    };
+    installation.expect_output(&format!("sed -i s/2181/{first}/ conf/zoo_sample.cfg"), "")?;
+    let shell = free("localhost:2181");
+    installation
+        .expect_output(&format!("sed -i 's|shell |shell -server {shell} |' bin/zkCli.sh"), "")?;
+    let guide = fs::read_to_string(installation.path().join("docs/getting-started.md"))?;
+    let sessions = guide.split("```console\n").skip(1).filter_map(|rest| rest.split("```").next());
+    let mut commands = 0;
+    for command in sessions.flat_map(|session| session.split("$ ").skip(1).collect::<Vec<_>>()) {
+        let (line, expected) = command.split_once('\n').unwrap_or((command, ""));
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            let (printed, _) = installation.run(&format!("{{ {}\n}}", free(line)))?;
+            let missing = expected.lines().find(|line| !printed.contains(&free(line)));
+            // A starting server reports its mode only once it serves.
+            let may_retry = line.contains(" status") && Instant::now() < deadline;
+            ensure!(missing.is_none() || may_retry, "$ {line}\n{printed}\n{missing:?} is missing");
+            if missing.is_none() {
+                // Under root, the commands also advise a change of the owner.
+                let is_warning = |it: &&str| {
+                    (it.starts_with("warning:") || it.starts_with("  ! ")) && !it.contains("chown")
+                };
+                let is_shown = |it: &str| expected.lines().any(|shown| it.contains(shown));
+                // Free space depends on the machine.
+                let unshown = printed
+                    .lines()
+                    .filter(is_warning)
+                    .find(|it| !is_shown(it) && !it.contains("free"));
+                ensure!(unshown.is_none(), "$ {line}\nthe guide does not show {unshown:?}");
+                break;
+            }
+        }
+        commands += 1;
+    }
+    ensure!(commands > 30, "only {commands} commands");
+    Ok(())
+}
