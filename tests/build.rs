@@ -7,8 +7,8 @@ use std::process::Output;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
-use compat::workspace::{BIN, binary};
-use compat::{Runner, Workspace};
+use harness::workspace::{BIN, binary};
+use harness::{Runner, Workspace};
 use rustix::process::Signal;
 
 /// True only for the test build of `cargo xtask`, which proves that these checks detect mutants.

@@ -9,9 +9,9 @@ on:
       - crates/image/**
       - deploy/docker/**
       - deploy/helm/**
-      - dev/compat/examples/helm/**
-      - dev/compat/java/ChartWriter.java
-      - dev/compat/src/container/**
+      - dev/checks/examples/helm/**
+      - dev/clients/java/ChartWriter.java
+      - dev/harness/src/container/**
   workflow_dispatch:
 
 permissions:
@@ -47,7 +47,7 @@ jobs:
       - uses: ./.github/actions/setup
       - run: cargo xtask fetch
       - run: cargo build --release --locked --bin rookeeper
-      - run: cargo run --locked --package compat --example helm
+      - run: cargo run --locked --package checks --example helm
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -36,5 +36,5 @@ module.exports = [
       globals: { ...globals.browser, elasticlunr: "readonly", mermaid: "readonly", path_to_root: "readonly" },
     },
   },
-  { files: ["dev/compat/**"], languageOptions: { sourceType: "commonjs", globals: globals.node } },
+  { files: ["dev/clients/**"], languageOptions: { sourceType: "commonjs", globals: globals.node } },
 ];

@@ -4,7 +4,7 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::Stdio;
 use std::time::Duration;
 
-use compat::{Workspace, wait_until};
+use harness::{Workspace, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 
 /// Runs a short load, and returns the kinds of requests that it measured.

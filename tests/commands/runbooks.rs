@@ -8,10 +8,10 @@ use std::sync::mpsc::{self, TryRecvError};
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id};
-use compat::runbook::documented;
-use compat::{Settings, Workspace, ours};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id};
+use harness::runbook::documented;
+use harness::{Settings, Workspace, ours};
 use rustix::net;
 
 use crate::ensemble::sessions_and_top::owner;
@@ -103,7 +103,7 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
         // The rates cover up to four seconds, so a shorter view would include the flood. They are
         // sampled, so one view of so few requests may be off.
         assert!(steps[2].contains("--interval 5"), "{}", steps[2]);
-        compat::wait_until("the host is slow", Duration::from_secs(60), || {
+        harness::wait_until("the host is slow", Duration::from_secs(60), || {
             let view = workspace.json(&format!("{} --json", steps[2]), 1);
             let host = view["hosts"].as_array().unwrap().iter().find(|it| it["ip"] == "127.0.0.7");
             Ok(host.is_some_and(|it| it["requestsPerSecond"].as_f64().unwrap() <= 8.0))

@@ -1,8 +1,8 @@
 //! Checks the configuration table against a real server process: every row that depends on sockets
 //! or directories, and a sample of the others.
 
-use compat::Kind;
-use compat::configuration::{Case, Table, run, strip_message};
+use harness::Kind;
+use harness::configuration::{Case, Table, run, strip_message};
 use libtest_mimic::{Failed, Trial};
 
 /// One in this many rows is run, in addition to those that need a real startup.

@@ -1,6 +1,6 @@
 //! Rookeeper treats every configuration in the table as the table says.
 
-use compat::configuration::{Case, Table, document, read};
+use harness::configuration::{Case, Table, document, read};
 use libtest_mimic::Trial;
 
 fn table() -> Vec<Case> {
@@ -74,6 +74,6 @@ fn the_document_lists_the_differences() {
         .expect("the document has all section markers");
     assert!(
         rendered == document,
-        "run: cargo run -p compat --example record_configuration -- --ours"
+        "run: cargo run -p checks --example record_configuration -- --ours"
     );
 }

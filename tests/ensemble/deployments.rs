@@ -7,9 +7,9 @@ use std::process::{Child, ChildStdout, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::{
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::{
     Kind, Release, Runner, Status, four_letter_word, load, ours, ports, retry, workspace,
 };
 use rustix::process::{Pid, Signal, kill_process};

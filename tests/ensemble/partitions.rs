@@ -7,12 +7,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::load::{self, BurstEnd, Load};
-use compat::network::Network;
-use compat::partitions::{OF_FIVE, OF_THREE, PAUSE_MAX, Partition};
-use compat::quorum_proxy::Link;
-use compat::{Settings, ours, workspace};
+use harness::ensemble::Ensemble;
+use harness::load::{self, BurstEnd, Load};
+use harness::network::Network;
+use harness::partitions::{OF_FIVE, OF_THREE, PAUSE_MAX, Partition};
+use harness::quorum_proxy::Link;
+use harness::{Settings, ours, workspace};
 
 /// Default number of passes over all partitions. `ROOKEEPER_PARTITIONS` overrides it.
 const ROUNDS: usize = 1;

@@ -1,7 +1,7 @@
 //! Java servers whose default charset is not UTF-8 (C-222).
 
-use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Settings, Workspace};
+use harness::ensemble::Ensemble;
+use harness::{JAVA, Kind, Settings, Workspace};
 
 #[test]
 fn equal_trees_count_as_equal_in_either_role_and_after_a_restart() {

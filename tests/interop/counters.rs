@@ -1,8 +1,8 @@
 //! The highest sequence counter, beside Apache ZooKeeper.
 
-use compat::ensemble::Ensemble;
-use compat::library::recipes::block_on;
-use compat::{JAVA, Kind, Workspace};
+use harness::ensemble::Ensemble;
+use harness::library::recipes::block_on;
+use harness::{JAVA, Kind, Workspace};
 use rookeeper_client::Client;
 
 /// C-223

@@ -7,8 +7,8 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use compat::load::{self, Burst, BurstEnd, Load, ObservedTree, observed};
-use compat::{Kind, Release, Server, Settings, workspace};
+use harness::load::{self, Burst, BurstEnd, Load, ObservedTree, observed};
+use harness::{Kind, Release, Server, Settings, workspace};
 use tempfile::TempDir;
 
 /// Default number of rounds. `ROOKEEPER_ROUNDS` overrides it.

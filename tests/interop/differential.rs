@@ -4,11 +4,11 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
-use compat::differential::{
+use harness::differential::{
     Coverage, Profile, ServerPair, compare_trees, cross_open, reaping, run, shrink,
 };
-use compat::workspace;
-use compat::{Kind, Release};
+use harness::workspace;
+use harness::{Kind, Release};
 
 /// The number of requests that produce every reachable error code.
 const COVERING_OPERATIONS: usize = 50_000;

@@ -11,11 +11,11 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, create_body};
-use compat::ensemble::{Ensemble, Id};
-use compat::load;
-use compat::quorum_proxy::Link;
-use compat::{Failures, Kind, Release, Server, Settings, wait_until, workspace};
+use harness::client::{Session, create_body};
+use harness::ensemble::{Ensemble, Id};
+use harness::load;
+use harness::quorum_proxy::Link;
+use harness::{Failures, Kind, Release, Server, Settings, wait_until, workspace};
 use tree::DigestScheme;
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, ErrorCode, OpCode, Perms,

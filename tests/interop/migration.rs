@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
-use compat::availability_probe::AvailabilityProbe;
-use compat::ensemble::{Ensemble, Id};
-use compat::load::{self, BurstEnd, Load};
-use compat::{Failures, Kind, Release, Runner, Server, java, workspace};
+use harness::availability_probe::AvailabilityProbe;
+use harness::ensemble::{Ensemble, Id};
+use harness::load::{self, BurstEnd, Load};
+use harness::{Failures, Kind, Release, Runner, Server, java, workspace};
 
 const WORKERS: u64 = 4;
 
@@ -76,7 +76,7 @@ fn replace_all(release: Release, steps: &[Kind]) -> Result<()> {
 
 /// The trial of the guide: an observer that no other member lists.
 fn run_trial(ensemble: &mut Ensemble, load: &mut Load) -> Result<()> {
-    let (leader, port) = (ensemble.leader()?, compat::ports::free(2));
+    let (leader, port) = (ensemble.leader()?, harness::ports::free(2));
     let mut settings = load::settings(&ensemble.folder(100));
     settings.lines.clone_from(&ensemble[1].settings().lines);
     settings.lines.push(format!("server.100=127.0.0.1:{port}:{}:observer", port + 1));

@@ -1,8 +1,8 @@
 //! The commands and the server beside ZooKeeper 3.4 (C-221).
 
-use compat::client::{Session, create_body, multi_body};
-use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Server, Settings, Workspace};
+use harness::client::{Session, create_body, multi_body};
+use harness::ensemble::Ensemble;
+use harness::{Kind, Release, Server, Settings, Workspace};
 use wire::{CreateMode, ErrorCode, OpCode};
 
 const OLD: Kind = Kind::Java(Release::V3_4);

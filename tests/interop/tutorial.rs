@@ -6,8 +6,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::process::run_quiet;
-use compat::{Kind, Server, workspace};
+use harness::process::run_quiet;
+use harness::{Kind, Server, workspace};
 
 const DEADLINE: Duration = Duration::from_secs(300);
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use compat::{Kind, Server, Settings, ports, release};
+use harness::{Kind, Server, Settings, ports, release};
 use serde::Deserialize;
 use serde_json::Value;
 

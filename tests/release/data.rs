@@ -3,10 +3,10 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Change, Ensemble, Id};
-use compat::release::{self, Expected, FOLDER, ROOTS, Records, SESSION_TIMEOUT_MS, effects, tree};
-use compat::{Kind, Runner, Server, wait_until, workspace};
+use harness::client::Session;
+use harness::ensemble::{Change, Ensemble, Id};
+use harness::release::{self, Expected, FOLDER, ROOTS, Records, SESSION_TIMEOUT_MS, effects, tree};
+use harness::{Kind, Runner, Server, wait_until, workspace};
 use rookeeper_client::SessionId;
 use wire::{CreateMode, ErrorCode};
 

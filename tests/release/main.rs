@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::{Kind, Server, release};
+use harness::{Kind, Server, release};
 
 /// The commit of each release, which names its fixture folder.
 const RELEASES: [&str; 6] = ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3"];

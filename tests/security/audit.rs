@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use compat::client::{Session, create_body};
-use compat::ensemble::Ensemble;
-use compat::standalone::{folder, settings, start};
-use compat::{Kind, Release, Server, Settings, assert_soon, ours};
+use harness::client::{Session, create_body};
+use harness::ensemble::Ensemble;
+use harness::standalone::{folder, settings, start};
+use harness::{Kind, Release, Server, Settings, assert_soon, ours};
 use rustix::process::Signal;
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, Id, OpCode, Perms,

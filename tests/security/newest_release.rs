@@ -1,9 +1,9 @@
 //! No setting of the newest Apache ZooKeeper is unknown, and it is recognized behind TLS.
 
 use anyhow::{Context, Result, ensure};
-use compat::process;
-use compat::{Kind, Release, Server, Workspace, class_path, java, javac};
 use devtools::pins::JARS;
+use harness::process;
+use harness::{Kind, Release, Server, Workspace, class_path, java, javac};
 
 use crate::tls::support::{DEADLINE, Pki};
 

@@ -6,8 +6,8 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::ensemble::Ensemble;
-use compat::{Kind, Release, load, ports};
+use harness::ensemble::Ensemble;
+use harness::{Kind, Release, load, ports};
 use wire::{LearnerInfo, PacketKind, QuorumPacket, Record};
 
 use crate::tls::support::{Pki, wait_for_log};

@@ -1,7 +1,7 @@
 //! Who counts as a local operator (C-226), with other users and in other namespaces.
 
 use anyhow::Result;
-use compat::{ChildProcess, Workspace};
+use harness::{ChildProcess, Workspace};
 
 const SESSIONS: &str = "rookeeper sessions --interval 0.1 --config zoo.cfg";
 

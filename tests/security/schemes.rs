@@ -1,8 +1,8 @@
 //! The `ensemble` scheme.
 
-use compat::client::{Session, encoded};
-use compat::standalone::{folder, settings};
-use compat::{Kind, Release, Server};
+use harness::client::{Session, encoded};
+use harness::standalone::{folder, settings};
+use harness::{Kind, Release, Server};
 use wire::{AuthPacket, OpCode, RequestHeader};
 
 const PACKAGE: &str = "org.apache.zookeeper.server.auth";

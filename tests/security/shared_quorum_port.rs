@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
-use compat::ensemble::Ensemble;
-use compat::ours;
+use harness::ensemble::Ensemble;
+use harness::ours;
 
 use crate::tls::quorum;
 use crate::tls::support::{LOCALHOST, Pki};

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::{Kind, Release, Server, Settings, ports};
+use harness::client::Session;
+use harness::{Kind, Release, Server, Settings, ports};
 use tempfile::tempdir;
 
 use crate::client::connections::check;
@@ -155,7 +155,7 @@ fn any_ipv6_address_may_have_a_scope() -> Result<()> {
         "rookeeper ls => 0 zookeeper
          rookeeper status => 0 standalone
          ROOKEEPER=$BINARY ZOO_LOG_DIR=. {} --config . status => 0 standalone",
-        compat::workspace::root().join("bin/zkServer.sh").display()
+        harness::workspace::root().join("bin/zkServer.sh").display()
     );
     check(folder.path(), &format!("[{host}]:{}", server.addr().port()), &script).map(drop)
 }

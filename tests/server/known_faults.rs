@@ -8,8 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use base::SessionId;
-use compat::client::{Session, encoded, reader};
-use compat::{Kind, Server, Settings, StartFailure, workspace};
+use harness::client::{Session, encoded, reader};
+use harness::{Kind, Server, Settings, StartFailure, workspace};
 use tempfile::TempDir;
 use wire::{Acl, AclResponse, CreateRequest, ErrorCode, Id, OpCode, PathRequest, WriteRequest};
 

@@ -94,10 +94,10 @@ pub fn check_deployments() -> Result<()> {
     upgrade_to(&binary, None, None)?;
     let old_packages = build_old_packages(PACKAGED_RELEASE)?;
     for (name, mut suite) in [
-        ("image", cargo::command("run --package compat --example image")),
-        ("chart", cargo::command("run --package compat --example helm")),
-        ("logins", cargo::command("run --package compat --example active_directory")),
-        ("packages", Command::new(workspace::root().join("dev/compat/packages/run.sh"))),
+        ("image", cargo::command("run --package checks --example image")),
+        ("chart", cargo::command("run --package checks --example helm")),
+        ("logins", cargo::command("run --package checks --example active_directory")),
+        ("packages", Command::new(workspace::root().join("dev/checks/packages/run.sh"))),
     ] {
         suite.env("ROOKEEPER_ARCHIVE", &archive).env(workspace::BIN, &binary);
         suite.env("ROOKEEPER_OLD_PACKAGES", &old_packages);
@@ -171,9 +171,9 @@ fn check_out(commit: &str) -> Result<PathBuf> {
     Ok(source)
 }
 
-/// Builds `dev/compat/examples/upgrade` and returns the path of the program.
+/// Builds `dev/checks/examples/upgrade` and returns the path of the program.
 fn build_upgrade_driver() -> Result<PathBuf> {
-    let mut build = cargo::command("build --quiet --package compat --example upgrade");
+    let mut build = cargo::command("build --quiet --package checks --example upgrade");
     build.arg("--message-format=json-render-diagnostics");
     let mut program = None;
     let status = run_lines(&mut build, DEADLINE, |line| {

@@ -10,12 +10,13 @@ mod portability;
 mod sources;
 mod translations;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 
-use crate::workspace::root;
+use crate::workspace::{self, root};
 
 /// Folders that hold the project's own sources.
 const SOURCES: &[&str] = &["crates", "dev", "tests", "xtask"];
@@ -32,7 +33,7 @@ const ACYCLIC: &[&str] = &[
     "crates/server",
     "crates/tree",
     "crates/zab",
-    "dev/compat",
+    "dev/harness",
     "dev/sim",
 ];
 
@@ -62,17 +63,11 @@ pub fn run() -> Result<()> {
     Ok(())
 }
 
-/// The names of the crates in a folder, sorted.
+/// The names of the crates and other folders in a folder, sorted. Ignored files do not count.
 fn crates(folder: &str) -> Result<Vec<String>> {
-    let mut names = Vec::new();
-    for entry in fs::read_dir(root().join(folder))? {
-        let entry = entry?;
-        if entry.path().join("src").is_dir() {
-            names.push(entry.file_name().to_string_lossy().into_owned());
-        }
-    }
-    names.sort();
-    Ok(names)
+    let inner_files = workspace::files(&[&format!("{folder}/*/*")])?;
+    let names = inner_files.iter().filter_map(|file| file.iter().nth(1)?.to_str());
+    Ok(BTreeSet::from_iter(names).into_iter().map(String::from).collect())
 }
 
 /// Every file under `folder` whose name ends with one of `ends`, relative to the root.

@@ -1,5 +1,5 @@
 //! Replays traffic between Apache ZooKeeper servers, recorded by
-//! `dev/compat/examples/record_quorum.rs`. Rookeeper must decode all of it, encode it identically,
+//! `dev/checks/examples/record_quorum.rs`. Rookeeper must decode all of it, encode it identically,
 //! and send the same packets in each role.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Child processes, repository paths and the conditions of a test run, for `xtask` and `compat`.
+//! Child processes, repository paths and the conditions of a test run, for `xtask` and `harness`.
 
 pub mod conditions;
 pub mod installation;

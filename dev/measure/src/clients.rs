@@ -5,10 +5,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::process::run;
-use compat::workspace::{self, cache, root};
-use compat::{Kind, Server, Settings};
+use harness::client::Session;
+use harness::process::run;
+use harness::workspace::{self, cache, root};
+use harness::{Kind, Server, Settings};
 use wire::CreateMode;
 
 use crate::summary::Spread;
@@ -87,7 +87,7 @@ fn debian() -> PathBuf {
 /// Builds the programs for `rookeeper-client`, the `zookeeper-client` crate, Apache's C client and
 /// kazoo.
 fn build(folder: &Path) -> Result<[Library; 4]> {
-    let source = root().join("dev/compat/clients");
+    let source = root().join("dev/clients/benchmark");
     let mut cargo = Command::new("cargo");
     cargo.args(["build", "--release", "--quiet", "--locked", "--manifest-path"]);
     cargo.arg(source.join("Cargo.toml")).arg("--target-dir").arg(root().join("target/clients"));

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::sync::LazyLock;
 use std::{env, fs};
 
-use compat::Settings;
+use harness::Settings;
 
 /// Where Debian and RHEL install JDKs.
 const JDK_FOLDER: &str = "/usr/lib/jvm";

@@ -33,7 +33,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::Parser;
-use compat::{process, workspace};
+use harness::{process, workspace};
 
 use crate::plan::Plan;
 use crate::record::RecordStore;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::{process, workspace};
+use harness::{process, workspace};
 use tempfile::TempDir;
 
 use crate::record::{Measurements, Record};

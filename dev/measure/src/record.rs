@@ -8,7 +8,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result};
-use compat::workspace;
+use harness::workspace;
 use serde::{Deserialize, Serialize};
 
 use crate::machine::{Disk, Machine};

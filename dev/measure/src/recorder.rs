@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use compat::Runner;
-use compat::workspace::{self, git};
+use harness::Runner;
+use harness::workspace::{self, git};
 
 use crate::machine::{Disk, Machine};
 use crate::record::{self, Measurements, Record, RecordStore};

@@ -1,7 +1,7 @@
 //! The benchmarked servers: Apache ZooKeeper, Rookeeper, the null server and etcd.
 
 use clap::ValueEnum;
-use compat::{Kind, Release};
+use harness::{Kind, Release};
 use serde::{Deserialize, Serialize};
 
 /// A benchmarked server.

@@ -1,6 +1,6 @@
 //! The connection options and variables, in every kind of command.
 
-use compat::{ChildProcess, Workspace};
+use harness::{ChildProcess, Workspace};
 
 #[test]
 fn the_shell_uses_only_the_server_that_is_named() {

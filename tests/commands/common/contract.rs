@@ -1,6 +1,6 @@
 //! Stdout and the exit code of each subcommand, for one success and one failure.
 
-use compat::Workspace;
+use harness::Workspace;
 
 /// A subcommand; arguments that succeed, and the start of their stdout; arguments that fail, the
 /// exit code and the start of stdout. An empty start means that nothing is printed.

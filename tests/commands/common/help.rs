@@ -1,6 +1,6 @@
 //! Help, completions and man pages.
 
-use compat::Workspace;
+use harness::Workspace;
 
 /// Checks `command --help` and every subcommand that it lists. Returns the number of commands.
 fn check_help(workspace: &Workspace, command: &str, missing: &mut Vec<String>) -> usize {

@@ -6,8 +6,8 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::{Workspace, http};
+use harness::client::Session;
+use harness::{Workspace, http};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 fn locked_member() -> Workspace {
     let here = Workspace::with(|settings| {
         settings.write_myid(1).unwrap();
-        compat::release::single_member(settings)
+        harness::release::single_member(settings)
     });
     here.stdout("rookeeper create /app secret --auth digest:ann:p --acl auth::cdrwa");
     here
@@ -58,7 +58,7 @@ fn a_server_that_repeats_its_variable_must_agree_with_the_configuration() {
 #[test]
 fn status_names_the_members_of_a_stopped_server() {
     let here = Workspace::without_server();
-    let port = || compat::ports::free(1);
+    let port = || harness::ports::free(1);
     let member = |id| format!("server.{id}=127.0.0.1:{}:{};127.0.0.1:{}\n", port(), port(), port());
     let members: String = (1..=3).map(member).collect();
     here.write("zoo.cfg", format!("dataDir=.\ninitLimit=5\nsyncLimit=2\n{members}"));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use compat::{ChildProcess, Kind, Server, Settings, Workspace, ports, wait_until};
+use harness::{ChildProcess, Kind, Server, Settings, Workspace, ports, wait_until};
 use rookeeper_client::{Client, ConnectCause, Tls};
 
 const MESSAGE: &str = "the port expects TLS, but this client sent plaintext";

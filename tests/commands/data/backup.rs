@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::time::Duration;
 
-use compat::{Kind, Server, Settings, Workspace, wait_until};
+use harness::{Kind, Server, Settings, Workspace, wait_until};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -1,8 +1,8 @@
 //! `rookeeper history` on a directory, an archive and an admin port.
 
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{Workspace, fixtures, ours, ports};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{Workspace, fixtures, ours, ports};
 use inspect::history::{Event, Query, ScanOptions, scan_directory};
 use serde_json::{Value, json};
 use wire::{CreateMode, DeleteRequest, WriteRequest};
@@ -46,7 +46,7 @@ fn every_source_shows_who_changed_what_and_what_it_held() {
     }
     session.close().unwrap();
     workspace.stdout("rookeeper backup --config zoo.cfg --history - | gzip > backup.tgz");
-    compat::assert_soon("the writer is recorded", || {
+    harness::assert_soon("the writer is recorded", || {
         workspace.stdout("rookeeper history /app --data-dir data").contains("digest:alice")
     });
     let url = format!("{url} --auth digest:super:s");
@@ -174,7 +174,9 @@ fn a_member_counts_only_what_is_committed_and_names_the_member_to_ask() {
         workspace.stdout(&format!("{history} --since 1h")).contains("session opened on member 2")
     );
     let joined = format!("{history} --clients-from {}", ensemble[2].data_dir().display());
-    compat::assert_soon("the client is named", || workspace.stdout(&joined).contains("127.0.0.1:"));
+    harness::assert_soon("the client is named", || {
+        workspace.stdout(&joined).contains("127.0.0.1:")
+    });
     let unnamed = format!(
         "unset ROOKEEPER_SERVER; rookeeper history /a --data-dir {}",
         ensemble[1].data_dir().display()

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use anyhow::{Error, Result, bail, ensure};
 use base::{Prng, Zxid};
-use compat::client::{Frame, Session, encoded, reader, watch_body};
-use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Server, ours, workspace};
+use harness::client::{Frame, Session, encoded, reader, watch_body};
+use harness::ensemble::Ensemble;
+use harness::{JAVA, Kind, Server, ours, workspace};
 use inspect::history::{Depth, Directory, Listing, Moment, Operation, Selection, Source};
 use storage::{DirectoryOptions, RealDisk, Seen};
 use wire::{

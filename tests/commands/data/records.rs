@@ -4,8 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::ensemble::Ensemble;
-use compat::{Kind, Server, Settings, Workspace, ours, wait_until};
+use harness::ensemble::Ensemble;
+use harness::{Kind, Server, Settings, Workspace, ours, wait_until};
 
 /// C-212
 #[test]

@@ -1,7 +1,7 @@
 //! `rookeeper undo`. `undo_workloads.rs` has random workloads, and Apache ZooKeeper.
 
-use compat::Workspace;
-use compat::ensemble::Ensemble;
+use harness::Workspace;
+use harness::ensemble::Ensemble;
 use wire::CreateMode;
 
 use crate::subtrees::interruptions::run_disturbed;
@@ -290,7 +290,7 @@ fn a_gap_in_the_history_does_not_hide_another_ensemble() {
 
 #[test]
 fn an_archive_fits_the_ensemble_with_its_id_and_no_other() -> anyhow::Result<()> {
-    let start = || Ensemble::of(&compat::ours(2)).start();
+    let start = || Ensemble::of(&harness::ours(2)).start();
     let (own, other, mut here) = (start()?, start()?, Workspace::without_server());
     here.address = own.addr(1).to_string();
     let config = own.folder(1).join("zoo.cfg");

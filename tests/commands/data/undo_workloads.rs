@@ -6,10 +6,10 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use base::{Prng, Zxid};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::load::observed::{self, ObservedNode, ObservedTree};
-use compat::{JAVA, Runner, Server, Settings, ours, workspace};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::load::observed::{self, ObservedNode, ObservedTree};
+use harness::{JAVA, Runner, Server, Settings, ours, workspace};
 use wire::{
     Acl, CreateMode, CreateRequest, DeleteRequest, Id, OpCode, Perms, SetAclRequest,
     SetDataRequest, WriteRequest,

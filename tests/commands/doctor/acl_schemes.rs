@@ -1,8 +1,8 @@
 //! ACL schemes that lack a provider.
 
-use compat::Runner;
-use compat::client::{Session, encoded};
-use compat::standalone::{folder, settings, start};
+use harness::Runner;
+use harness::client::{Session, encoded};
+use harness::standalone::{folder, settings, start};
 use wire::{Acl, Id, OpCode, Perms, SetAclRequest};
 
 const PACKAGE: &str = "org.apache.zookeeper.server.auth";

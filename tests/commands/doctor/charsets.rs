@@ -1,7 +1,7 @@
 //! `doctor` beside Java servers whose default charset is not UTF-8 (C-222).
 
-use compat::ensemble::Ensemble;
-use compat::{JAVA, Server, Settings, Workspace};
+use harness::ensemble::Ensemble;
+use harness::{JAVA, Server, Settings, Workspace};
 
 #[test]
 fn doctor_fails_until_the_digest_logins_are_confirmed_to_be_ascii() {

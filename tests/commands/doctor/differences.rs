@@ -1,6 +1,6 @@
 //! Habits from Apache ZooKeeper work, or `doctor` warns of the difference.
 
-use compat::Workspace;
+use harness::Workspace;
 
 /// C-053
 #[test]

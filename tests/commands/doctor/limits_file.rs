@@ -1,6 +1,6 @@
 //! What `doctor` says of the limits file.
 
-use compat::Workspace;
+use harness::Workspace;
 
 #[test]
 fn doctor_names_a_file_that_0_1_2_ignored() {

@@ -7,9 +7,9 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::load;
-use compat::{Kind, Release, Runner, Server, workspace};
+use harness::client::Session;
+use harness::load;
+use harness::{Kind, Release, Runner, Server, workspace};
 use wire::CreateMode;
 
 #[test]
@@ -33,7 +33,7 @@ fn the_doctor_knows_that_a_damaged_member_resyncs() -> Result<()> {
     for (name, text) in [("acceptedEpoch", "1"), ("currentEpoch", "1"), ("snapshot.5", "damaged")] {
         fs::write(data.join(name), text)?;
     }
-    let port = || compat::ports::free(1);
+    let port = || harness::ports::free(1);
     let member = |id| format!("server.{id}=127.0.0.1:{}:{}\n", port(), port());
     // Two others form a quorum without it, and one does not.
     for (members, verdict) in [(3, "would start without a vote"), (2, "would not start")] {
@@ -68,7 +68,7 @@ fn check_doctor_refuses(members: &str, refused: &str) -> Result<()> {
     if rustix::process::getuid().is_root() {
         doctor.uid(65_534);
     }
-    let port = compat::ports::free(1);
+    let port = harness::ports::free(1);
     fs::write(&config, format!("dataDir={}\nclientPort={port}\n{members}", data.display()))?;
     let output = doctor.output()?;
     let stdout = String::from_utf8_lossy(&output.stdout);

@@ -1,8 +1,8 @@
 //! What `doctor` says beside the newest Apache ZooKeeper.
 
 use anyhow::{Context, Result, ensure};
-use compat::ports;
-use compat::{JAVA, Kind, Release, Server, Settings, Workspace};
+use harness::ports;
+use harness::{JAVA, Kind, Release, Server, Settings, Workspace};
 
 const NEWEST: Kind = Kind::Java(Release::V3_10);
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use compat::ensemble::Ensemble;
-use compat::{Workspace, ours, wait_until};
+use harness::ensemble::Ensemble;
+use harness::{Workspace, ours, wait_until};
 
 /// Only a member that has missed a write keeps its files.
 #[test]

@@ -1,8 +1,8 @@
 //! `doctor` beside members that have the same quorum port (C-255).
 
 use anyhow::{Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::{Workspace, ours};
+use harness::ensemble::Ensemble;
+use harness::{Workspace, ours};
 
 #[test]
 fn the_doctor_takes_the_leaders_port_for_no_obstacle() -> Result<()> {

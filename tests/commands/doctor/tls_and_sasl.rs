@@ -1,11 +1,11 @@
 //! What `doctor` says of stores, names and SASL.
 
-use compat::Workspace;
+use harness::Workspace;
 
 #[test]
 fn doctor_checks_stores_expiry_and_names() {
     let workspace = Workspace::without_server();
-    let [port, secure, quorum, election] = [(); 4].map(|()| compat::ports::free(1));
+    let [port, secure, quorum, election] = [(); 4].map(|()| harness::ports::free(1));
     workspace.write(
         "zoo.cfg",
         format!(
@@ -39,7 +39,7 @@ fn doctor_checks_stores_expiry_and_names() {
 #[test]
 fn doctor_predicts_the_name_checks_of_members() {
     let workspace = Workspace::without_server();
-    let [port, quorum, election] = [(); 3].map(|()| compat::ports::free(1));
+    let [port, quorum, election] = [(); 3].map(|()| harness::ports::free(1));
     workspace
         .stdout("mkdir data; echo 1 > data/myid; rookeeper certs --member 127.0.0.1 --member zk9");
     for (name, line, exit_code, message) in [
@@ -69,7 +69,7 @@ fn doctor_predicts_the_name_checks_of_members() {
 #[test]
 fn doctor_names_the_sasl_mechanism_for_clients() {
     let workspace = Workspace::without_server();
-    let port = compat::ports::free(1);
+    let port = harness::ports::free(1);
     workspace.write(
         "zoo.cfg",
         format!("dataDir=data\nclientPort={port}\nclientPortAddress=127.0.0.1\n"),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use base::sample_or;
-use compat::{Workspace, ports, release, wait_until, workspace};
+use harness::{Workspace, ports, release, wait_until, workspace};
 
 /// Scripts that make each kind of directory from a sound one. `$V` is its `version-2`, `$LOG` its
 /// newest log, and `damage FILE OFFSET` overwrites four bytes.

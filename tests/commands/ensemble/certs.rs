@@ -1,6 +1,6 @@
 //! `rookeeper certs`, and the options for TLS and SASL that need no server.
 
-use compat::Workspace;
+use harness::Workspace;
 
 #[test]
 fn certs_keeps_keys_private_and_never_overwrites() {

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Runner, Server, Settings};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{JAVA, Kind, Runner, Server, Settings};
 use serde_json::Value;
 use wire::CreateMode;
 

@@ -1,6 +1,6 @@
 //! The `cluster` commands against `rookeeper ensemble`.
 
-use compat::{ChildProcess, Workspace, ports};
+use harness::{ChildProcess, Workspace, ports};
 use rustix::process::Signal;
 
 #[test]

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::{ChildProcess, Runner, ports, wait_until};
+use harness::{ChildProcess, Runner, ports, wait_until};
 use procfs::process::Process;
 use rustix::process::{Pid, Signal, kill_process};
 

@@ -1,7 +1,7 @@
 //! The server's user and root as its operators (C-226), and the limits file in its default place.
 
 use anyhow::Result;
-use compat::{Kind, Server, Settings, Workspace};
+use harness::{Kind, Server, Settings, Workspace};
 
 use crate::common::tls_ports::create_stores;
 use crate::ensemble::sessions_and_top::owner;
@@ -13,7 +13,7 @@ fn an_operator_backs_up_a_member_without_credentials() {
     let here = Workspace::with(|settings| {
         settings.write_myid(1).unwrap();
         let settings = settings.line("enforce.auth.enabled=true\nenforce.auth.schemes=digest");
-        compat::release::single_member(settings)
+        harness::release::single_member(settings)
     });
     here.stdout(
         "rookeeper create /a --auth digest:ann:p; unset ROOKEEPER_SERVER
@@ -38,7 +38,7 @@ fn an_operator_passes_enforced_authentication_and_a_full_port_and_is_audited() -
     let lines = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\nmaxClientCnxns=1\naudit.enable=true";
     let here = Workspace::with(|it| it.line(lines));
     let connect = || owner(here.address.parse()?, "ann", 30_000);
-    let _client = compat::retry("the port is free", std::time::Duration::from_secs(30), connect)?;
+    let _client = harness::retry("the port is free", std::time::Duration::from_secs(30), connect)?;
     let list = here.json(&format!("ROOKEEPER_SERVER=$CLOSED {SESSIONS} --identity ann --json"), 0);
     here.stdout(&format!(
         "rookeeper sessions close {} --config zoo.cfg",

@@ -1,9 +1,9 @@
 //! The lines of the default log that name a client (C-197).
 
 use anyhow::Result;
-use compat::client::{Session, create_body};
-use compat::ensemble::{Change, Ensemble};
-use compat::{Server, Workspace, ours, slow_disk};
+use harness::client::{Session, create_body};
+use harness::ensemble::{Change, Ensemble};
+use harness::{Server, Workspace, ours, slow_disk};
 use wire::{CreateMode, OpCode};
 
 use crate::ensemble::sessions_and_top::{guarded, owner};

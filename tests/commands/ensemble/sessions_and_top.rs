@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::Result;
-use compat::client::{Session, create_body, encoded};
-use compat::ensemble::Ensemble;
-use compat::{ChildProcess, Kind, Server, Settings, Workspace, assert_soon, ours, ports};
+use harness::client::{Session, create_body, encoded};
+use harness::ensemble::Ensemble;
+use harness::{ChildProcess, Kind, Server, Settings, Workspace, assert_soon, ours, ports};
 use serde_json::{Value, json};
 use wire::admin::AdminRequest;
 use wire::{CreateMode, ErrorCode, OpCode};

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Runner, load};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{Kind, Release, Runner, load};
 use serde_json::Value;
 use wire::CreateMode;
 

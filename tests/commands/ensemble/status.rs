@@ -3,8 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
-use compat::ensemble::{Ensemble, Id};
-use compat::{Kind, Settings, Workspace, ours, ports, wait_until};
+use harness::ensemble::{Ensemble, Id};
+use harness::{Kind, Settings, Workspace, ours, ports, wait_until};
 
 fn check_ensemble(whitelist: &str) {
     let workspace = Workspace::without_server();

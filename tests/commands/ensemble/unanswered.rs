@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::{Arc, Mutex};
 
-use compat::ensemble::{Ensemble, Id};
-use compat::faults::port_forwarder::PortForwarder;
-use compat::{Settings, Workspace, ours, ports};
+use harness::ensemble::{Ensemble, Id};
+use harness::faults::port_forwarder::PortForwarder;
+use harness::{Settings, Workspace, ours, ports};
 
 use crate::common::tls_ports::create_stores;
 
@@ -106,7 +106,8 @@ fn status_keeps_a_fault_without_any_one_answer() {
     let fixture = Fixture::new("srvr");
     fs::write(fixture.ensemble[2].data_dir().join("limits.conf"), "not a rule\n").unwrap();
     let has_warned = || Ok(fixture.ensemble[2].four_letter("srvrcause")?.contains("Warning"));
-    compat::wait_until("the file is read", std::time::Duration::from_secs(30), has_warned).unwrap();
+    harness::wait_until("the file is read", std::time::Duration::from_secs(30), has_warned)
+        .unwrap();
 
     fixture.drop_each_query("status", "degraded", |_, code, _| code != 0);
 }

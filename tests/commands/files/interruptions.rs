@@ -7,10 +7,10 @@ use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use compat::client::Session;
-use compat::dir_checksum::dir_checksum;
-use compat::standalone::{folder, settings, start};
-use compat::{Runner, assert_soon, ports, strace, workspace};
+use harness::client::Session;
+use harness::dir_checksum::dir_checksum;
+use harness::standalone::{folder, settings, start};
+use harness::{Runner, assert_soon, ports, strace, workspace};
 use storage::{Case, Error, Layout, OverlayDisk, RecoveryOptions};
 use tempfile::TempDir;
 use wire::CreateMode;

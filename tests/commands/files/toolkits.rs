@@ -6,9 +6,9 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 use base::SessionId;
-use compat::client::encoded;
-use compat::fixtures::{self, created};
-use compat::{Kind, Release, Runner, Server, Settings, java, workspace};
+use harness::client::encoded;
+use harness::fixtures::{self, created};
+use harness::{Kind, Release, Runner, Server, Settings, java, workspace};
 use serde_json::Value;
 use wire::{
     CheckTxn, CloseSessionTxn, CreateContainerTxn, CreateTtlTxn, CreateTxn, DeleteTxn, OpCode,

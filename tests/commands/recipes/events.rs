@@ -12,11 +12,11 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::faults::port_forwarder::PortForwarder;
-use compat::library::recipes::{expect, start};
-use compat::{ChildProcess, Runner, Server, Settings, ours, ports, wait_until, workspace};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::faults::port_forwarder::PortForwarder;
+use harness::library::recipes::{expect, start};
+use harness::{ChildProcess, Runner, Server, Settings, ours, ports, wait_until, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::recipes::subcommands::run;

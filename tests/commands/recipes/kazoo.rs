@@ -1,8 +1,8 @@
 //! The recipe commands beside a program that uses kazoo.
 
 use anyhow::{Result, ensure};
-use compat::library::recipes::{expect, start};
-use compat::{Endpoint, ForeignClient};
+use harness::library::recipes::{expect, start};
+use harness::{Endpoint, ForeignClient};
 
 use crate::recipes::subcommands::{self, expect_output};
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::library::recipes::{block_on, eventually, expect, sessions, start};
-use compat::{ChildProcess, Runner, Server, retry, wait_until, workspace};
+use harness::client::Session;
+use harness::library::recipes::{block_on, eventually, expect, sessions, start};
+use harness::{ChildProcess, Runner, Server, retry, wait_until, workspace};
 use rookeeper_recipes::{LeaderSelector, Queue, ServiceInstance, ServiceType, Services};
 use rustix::process::Signal;
 
@@ -318,7 +318,7 @@ fn server_loss_is_not_reported_as_a_wait_timeout() -> Result<()> {
     let mut waiting = spawn(&server, &["barrier", "wait", "--wait", "4", "/closed"])?;
     // The server lists a session before the client knows of it, so wait for the client's watch.
     let is_watching = || Ok(server.four_letter("wchs")?.contains("Total watches:1"));
-    compat::wait_until("the command waits", Duration::from_secs(30), is_watching)?;
+    harness::wait_until("the command waits", Duration::from_secs(30), is_watching)?;
     server.kill9()?;
     waiting.wait_for_line("no server is reachable")?;
     let (status, output) = waiting.finish()?;

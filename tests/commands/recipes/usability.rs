@@ -1,8 +1,8 @@
 //! The recipe commands ignore no option, escape stored text, and report what they wait for.
 
 use anyhow::{Result, ensure};
-use compat::library::recipes::{expect, start};
-use compat::{ChildProcess, Runner, ports, workspace};
+use harness::library::recipes::{expect, start};
+use harness::{ChildProcess, Runner, ports, workspace};
 
 use crate::recipes::subcommands::{HOLD, expect_output, run, spawn};
 

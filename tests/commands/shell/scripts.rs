@@ -1,6 +1,6 @@
 //! The shell in scripts, and `zkCleanup.sh`.
 
-use compat::Workspace;
+use harness::Workspace;
 
 #[test]
 fn with_json_any_failed_line_sets_the_exit_code() {

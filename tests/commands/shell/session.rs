@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use compat::{ChildProcess, Kind, Release, Runner, Server, Settings, java};
+use harness::{ChildProcess, Kind, Release, Runner, Server, Settings, java};
 
 /// Input lines, each with text that its output must contain.
 const SESSION: &[(&str, &str)] = &[

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::{Runner, Server};
+use harness::client::Session;
+use harness::{Runner, Server};
 use serde_json::{Value, json};
 use wire::CreateMode;
 

@@ -9,8 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::{Runner, Server, wait_until};
+use harness::client::Session;
+use harness::{Runner, Server, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use wire::CreateMode;

@@ -6,8 +6,8 @@ use std::io::Write;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
-use compat::workspace;
-use compat::{Release, Server, java};
+use harness::workspace;
+use harness::{Release, Server, java};
 
 /// Every command, with its options and error cases.
 const LINES: &str = include_str!("lines.txt");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use compat::Workspace;
+use harness::Workspace;
 use serde_json::json;
 
 use crate::subtrees::space::{DATE_CHANGES, create_all, open};

@@ -1,7 +1,7 @@
 //! The undo that a cleanup prints, and other bulk commands, beside a busy application.
 
-use compat::Workspace;
-use compat::faults::slow_disk::with_fsync_delay;
+use harness::Workspace;
+use harness::faults::slow_disk::with_fsync_delay;
 use wire::CreateMode;
 
 use crate::data::undo::undo_after;

@@ -1,7 +1,7 @@
 //! What `cp`, `mv`, `export` and `import` keep, refuse and report.
 //! `copies_beside_java.rs` has the cases that also run on Apache ZooKeeper.
 
-use compat::Workspace;
+use harness::Workspace;
 
 /// `/q` has the items `c` and `d`, with the numbers 2 and 3.
 const QUEUE: &str =

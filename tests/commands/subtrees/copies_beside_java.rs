@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::process::ExitStatusExt;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::faults::strace;
-use compat::{ChildProcess, JAVA, Kind, Release, Runner, Server, Settings, ours};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::faults::strace;
+use harness::{ChildProcess, JAVA, Kind, Release, Runner, Server, Settings, ours};
 use wire::CreateMode;
 
 use crate::shell::session::our_shell;

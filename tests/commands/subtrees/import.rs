@@ -1,6 +1,6 @@
 //! The shell's `export` and `import`.
 
-use compat::Workspace;
+use harness::Workspace;
 
 #[test]
 fn an_invalid_file_is_refused_before_anything_is_written() {

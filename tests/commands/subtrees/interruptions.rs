@@ -8,8 +8,8 @@ use std::thread;
 use std::time::Duration;
 
 use base::sample_or;
-use compat::client::Session;
-use compat::{Workspace, retry};
+use harness::client::Session;
+use harness::{Workspace, retry};
 use rookeeper_client::SessionId;
 use rustix::process::{Pid, Signal, kill_process};
 use wire::OpCode;

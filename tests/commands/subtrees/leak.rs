@@ -6,11 +6,11 @@ use std::thread;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::ensemble::TIMEOUT;
-use compat::library::recipes::{block_on, eventually, expect};
-use compat::network::Network;
-use compat::runbook::documented;
-use compat::{
+use harness::ensemble::TIMEOUT;
+use harness::library::recipes::{block_on, eventually, expect};
+use harness::network::Network;
+use harness::runbook::documented;
+use harness::{
     Conditions, ForeignClient, JAVA, Kind, Settings, TestBed, Workspace, ports, wait_until,
     workspace,
 };

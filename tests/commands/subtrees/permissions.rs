@@ -1,8 +1,8 @@
 //! For an ordinary user, a bulk command either refuses with nothing written, or completes.
 
 use base::Prng;
-use compat::Workspace;
-use compat::workspace::by_tier;
+use harness::Workspace;
+use harness::workspace::by_tier;
 
 use crate::data::undo::undo_after;
 

@@ -1,8 +1,8 @@
 //! `rookeeper du` and `rookeeper find`.
 
 use base::Prng;
-use compat::Workspace;
-use compat::client::Session;
+use harness::Workspace;
+use harness::client::Session;
 use ops::space::{CLEANUP_RATE, Cleanup, CleanupOutcome, Filter, Range};
 use rookeeper_client::Client;
 use serde_json::json;

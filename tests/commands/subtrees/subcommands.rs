@@ -1,6 +1,6 @@
 //! The shell's commands for subtrees, as subcommands.
 
-use compat::Workspace;
+use harness::Workspace;
 use serde_json::json;
 
 #[test]

@@ -1,6 +1,6 @@
 //! Replies above 1 MiB, their limit, and the cost of `tree -L`.
 
-use compat::Workspace;
+use harness::Workspace;
 
 /// Creates `/wide`, whose list of children takes 1.2 MB.
 fn wide_tree() -> Workspace {

@@ -1,6 +1,6 @@
 //! `rookeeper get`, `set`, `create`, `delete`, `ls`, `stat` and `watch`.
 
-use compat::{ChildProcess, Workspace};
+use harness::{ChildProcess, Workspace};
 use serde_json::json;
 
 #[test]

@@ -1,6 +1,6 @@
 //! No command changes a key or value, or locks its user out, without saying so.
 
-use compat::Workspace;
+use harness::Workspace;
 
 #[test]
 fn yaml_on_standard_input_is_read_as_yaml() {

@@ -8,10 +8,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id};
-use compat::network::Network;
-use compat::{Kind, Release, load, ours, ports};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id};
+use harness::network::Network;
+use harness::{Kind, Release, load, ours, ports};
 
 use crate::identity::restores::create;
 

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use base::{ServerId, Zxid};
-use compat::bad_clients::connect_bad_client;
-use compat::client::{Session, encoded};
-use compat::ensemble::{Ensemble, TIMEOUT};
-use compat::load::{self, BurstEnd, Load};
-use compat::network::Network;
-use compat::slow_disk::with_fsync_delay;
-use compat::{Kind, Server, Settings, ours, ports, wait_until, workspace};
+use harness::bad_clients::connect_bad_client;
+use harness::client::{Session, encoded};
+use harness::ensemble::{Ensemble, TIMEOUT};
+use harness::load::{self, BurstEnd, Load};
+use harness::network::Network;
+use harness::slow_disk::with_fsync_delay;
+use harness::{Kind, Server, Settings, ours, ports, wait_until, workspace};
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
 
 use crate::failover::kills::{ACKNOWLEDGED, WORKERS};

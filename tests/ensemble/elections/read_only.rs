@@ -5,10 +5,10 @@ use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use base::{SessionId, Zxid};
-use compat::client::{Connection, Session, connect_request, encoded};
-use compat::ensemble::{Ensemble, TIMEOUT};
-use compat::load;
-use compat::{Server, ours, wait_until};
+use harness::client::{Connection, Session, connect_request, encoded};
+use harness::ensemble::{Ensemble, TIMEOUT};
+use harness::load;
+use harness::{Server, ours, wait_until};
 use wire::{
     ConnectRequest, ConnectResponse, CreateMode, DeleteRequest, ErrorCode, OpCode, PathRequest,
     session_password,

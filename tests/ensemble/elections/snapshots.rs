@@ -1,9 +1,9 @@
 //! What an election leaves on the disk.
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::ours;
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::ours;
 use wire::CreateMode;
 
 use crate::support::names;

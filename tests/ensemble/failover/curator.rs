@@ -1,10 +1,10 @@
 //! What Curator clients notice of a fault.
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::curator_load::CuratorLoad;
-use compat::ensemble::Ensemble;
-use compat::{Conditions, Kind, Server, Settings};
+use harness::client::Session;
+use harness::curator_load::CuratorLoad;
+use harness::ensemble::Ensemble;
+use harness::{Conditions, Kind, Server, Settings};
 use rustix::process::Signal;
 use wire::CreateMode;
 

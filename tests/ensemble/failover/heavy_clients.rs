@@ -3,9 +3,9 @@
 use std::thread;
 
 use anyhow::{Result, ensure};
-use compat::client::{Session, encoded};
-use compat::ensemble::Ensemble;
-use compat::ours;
+use harness::client::{Session, encoded};
+use harness::ensemble::Ensemble;
+use harness::ours;
 use wire::{CreateMode, OpCode, SetDataRequest, WriteRequest};
 
 fn set(data: &[u8]) -> SetDataRequest<'_> {

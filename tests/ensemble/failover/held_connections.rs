@@ -6,10 +6,10 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
-use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::{Kind, Release, Runner, Server, Settings, ours, ports, process, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use harness::slow_disk::{STALL_FILE, with_fsync_delay};
+use harness::{Kind, Release, Runner, Server, Settings, ours, ports, process, wait_until};
 use rustix::process::Signal;
 use server::capture::{self, Message, MessageBody};
 use wire::CreateMode;

@@ -6,11 +6,11 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use base::Prng;
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id};
-use compat::load::{BurstEnd, Load};
-use compat::network::Network;
-use compat::{Kind, Release, ours, workspace};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id};
+use harness::load::{BurstEnd, Load};
+use harness::network::Network;
+use harness::{Kind, Release, ours, workspace};
 
 /// Default number of kills. `ROOKEEPER_KILLS` overrides it.
 const KILLS: usize = 12;

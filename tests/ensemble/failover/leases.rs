@@ -7,11 +7,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::quorum_proxy::QuorumProxy;
-use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::{ours, ports, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::quorum_proxy::QuorumProxy;
+use harness::slow_disk::{STALL_FILE, with_fsync_delay};
+use harness::{ours, ports, wait_until};
 use wire::{CreateMode, ErrorCode};
 
 use crate::failover::held_connections::settings;

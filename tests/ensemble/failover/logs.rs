@@ -1,9 +1,9 @@
 //! An operator can follow a failover and a session's expiry in the logs.
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{Kind, load, ours, wait_until};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{Kind, load, ours, wait_until};
 use regex_lite::Regex;
 use std::io::Write;
 use std::net::TcpStream;

@@ -10,9 +10,9 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 use base::Zxid;
-use compat::client::{Frame, Session, create_body, encoded, event, reader, watch_body};
-use compat::ensemble::TIMEOUT;
-use compat::wait_until;
+use harness::client::{Frame, Session, create_body, encoded, event, reader, watch_body};
+use harness::ensemble::TIMEOUT;
+use harness::wait_until;
 use wire::{
     AddWatchMode, AddWatchRequest, CreateMode, DeleteRequest, ErrorCode, OpCode, PathRequest, Stat,
     Text,

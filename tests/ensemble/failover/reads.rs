@@ -7,9 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{ours, wait_until};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{ours, wait_until};
 use wire::CreateMode;
 
 /// Number of kills. Two of every three hit the leader, and the third hits a follower.

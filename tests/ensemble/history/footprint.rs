@@ -5,7 +5,7 @@ use std::path::Path;
 use std::{fmt, fs};
 
 use anyhow::{Result, ensure};
-use compat::Server;
+use harness::Server;
 
 /// A shorter run is still filling its caches and its retained snapshots after a third of the time.
 const MINUTES_MIN: usize = 30;

@@ -8,10 +8,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::network::Network;
-use compat::partitions::{OF_FIVE, OF_THREE, PAUSE_MAX, Partition};
-use compat::{Server, Settings, load, ours};
+use harness::ensemble::Ensemble;
+use harness::network::Network;
+use harness::partitions::{OF_FIVE, OF_THREE, PAUSE_MAX, Partition};
+use harness::{Server, Settings, load, ours};
 use rustix::process::Signal;
 use sim::history::History;
 
@@ -52,7 +52,7 @@ fn rounds(network: &Network, servers: usize, partitions: &'static [Partition]) -
     let spare = servers / 2;
     let kills = [Fault::Kill(0..spare), Fault::Kill(1..spare + 1), Fault::KillAll];
     let mut faults: Vec<Fault> =
-        kills.into_iter().cycle().take(compat::workspace::by_tier(3, 12)).collect();
+        kills.into_iter().cycle().take(harness::workspace::by_tier(3, 12)).collect();
     faults.push(Fault::StopLeader);
     faults.extend(partitions.iter().map(Fault::Partitioned));
     let rounds = std::env::var("ROOKEEPER_ROUNDS").map_or(Ok(1), |text| text.parse())?;

@@ -17,9 +17,9 @@ use std::{fs, thread};
 
 use anyhow::{Result, anyhow, ensure};
 use base::{Prng, Zxid};
-use compat::client::Session;
-use compat::load::{self, observed};
-use compat::{Kind, Server, wait_until, workspace};
+use harness::client::Session;
+use harness::load::{self, observed};
+use harness::{Kind, Server, wait_until, workspace};
 use sim::history::{History, SessionHistory};
 use socket_client::{POLL_INTERVAL, SocketClient, Workload};
 use storage::{FileName, LogReader, LogStep, RealDisk};

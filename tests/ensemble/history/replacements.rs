@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, ensure};
 use base::{Prng, Zxid};
-use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
-use compat::{Kind, Release, Settings, wait_until, workspace};
+use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use harness::{Kind, Release, Settings, wait_until, workspace};
 use session::Outcome;
 use sim::history::{History, SessionEvent, SessionHistory};
 use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn};

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use base::Zxid;
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::test_bed::Credentials;
-use compat::{Conditions, ForeignClient, Kind, Server, Settings, TestBed, release, retry};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::test_bed::Credentials;
+use harness::{Conditions, ForeignClient, Kind, Server, Settings, TestBed, release, retry};
 use rustix::process::Signal;
 use sim::history::History;
 use wire::{ErrorCode, Limits, LogEntry};

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, TIMEOUT};
-use compat::{JAVA, Kind, Runner, Server, Settings, ours, ports, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, TIMEOUT};
+use harness::{JAVA, Kind, Runner, Server, Settings, ours, ports, wait_until};
 use wire::CreateMode;
 
 use crate::identity::restores::create;

@@ -4,10 +4,10 @@ use std::fs;
 use std::process::Output;
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::client::{Session, encoded};
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::strace::traced;
-use compat::{JAVA, Kind, Runner, Server, load, ours, wait_until};
+use harness::client::{Session, encoded};
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::strace::traced;
+use harness::{JAVA, Kind, Runner, Server, load, ours, wait_until};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode, SetDataRequest};
 

@@ -7,9 +7,9 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::{Runner, Server, ours, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::{Runner, Server, ours, wait_until};
 use wire::CreateMode;
 
 use crate::support::names;

@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::strace::traced;
-use compat::{Kind, Server, Settings, load, ours, ports, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::strace::traced;
+use harness::{Kind, Server, Settings, load, ours, ports, wait_until};
 use wire::CreateMode;
 
 use crate::identity::restores::{copy_data, create, create_logged, rookeeper};

@@ -10,8 +10,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
 use base::Prng;
-use compat::ensemble::{Change, Ensemble, Id};
-use compat::{JAVA, Kind, Runner, workspace};
+use harness::ensemble::{Change, Ensemble, Id};
+use harness::{JAVA, Kind, Runner, workspace};
 use wire::CreateMode;
 
 use crate::identity::restores::copy_data;

@@ -3,9 +3,9 @@
 use std::fs;
 
 use anyhow::Result;
-use compat::ensemble::{Change, Ensemble, TIMEOUT};
-use compat::kdc::{Kdc, jaas_section};
-use compat::{Kind, Settings, wait_until};
+use harness::ensemble::{Change, Ensemble, TIMEOUT};
+use harness::kdc::{Kdc, jaas_section};
+use harness::{Kind, Settings, wait_until};
 
 use crate::reconfig::cluster_command::Operator;
 

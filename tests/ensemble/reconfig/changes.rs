@@ -3,9 +3,9 @@
 use std::net::TcpStream;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Change, Config, Ensemble, Id, Ports, TIMEOUT};
-use compat::{Kind, ours, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Change, Config, Ensemble, Id, Ports, TIMEOUT};
+use harness::{Kind, ours, wait_until};
 use wire::{CreateMode, ErrorCode};
 
 use crate::reconfig::support::{

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
-use compat::harness::wait::wait_until;
-use compat::{Kind, ours};
+use harness::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
+use harness::processes::wait::wait_until;
+use harness::{Kind, ours};
 use rookeeper_client::{
     AddressError, BoxFuture, Client, ClientBuilder, EnsembleConfig, EventKind, ReconfigError,
     Server, Tokio, Transport,

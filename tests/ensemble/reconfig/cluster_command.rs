@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
-use compat::harness::process;
-use compat::harness::server::Settings;
-use compat::{JAVA, Kind, Runner};
+use harness::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
+use harness::processes::process;
+use harness::processes::server::Settings;
+use harness::{JAVA, Kind, Runner};
 use serde_json::Value;
 use wire::OpCode;
 

@@ -5,8 +5,8 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Change, Config, Ensemble, Id};
-use compat::{JAVA, Kind};
+use harness::ensemble::{Change, Config, Ensemble, Id};
+use harness::{JAVA, Kind};
 
 use crate::reconfig::support::{
     NEXT, assert_present, assert_settled, leave_pending, start_three, write_through,
@@ -113,7 +113,7 @@ fn a_server_serves_on_if_it_cannot_rewrite_zoo_cfg() -> Result<()> {
     ensemble.configure(1, &ensemble.voters(&[1]))?;
     let path = ensemble.folder(1).join("zoo.cfg");
     ensemble.spawn(1, &Kind::under_test())?;
-    compat::wait_until("the first rewrite", Duration::from_secs(30), || {
+    harness::wait_until("the first rewrite", Duration::from_secs(30), || {
         Ok(fs::read_to_string(&path)?.contains("dynamicConfigFile"))
     })?;
     fs::remove_file(&path)?;

@@ -1,8 +1,8 @@
 //! A leader that is removed hands over to its successor.
 
 use anyhow::{Result, ensure};
-use compat::Kind;
-use compat::ensemble::{Change, Ensemble};
+use harness::Kind;
+use harness::ensemble::{Change, Ensemble};
 
 /// The former leader connects to its successor at once, possibly before that has read the commit.
 #[test]

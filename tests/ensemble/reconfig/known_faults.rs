@@ -8,9 +8,9 @@ use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{CONFIG_NODE, Change, Config, Ensemble, Id, Ports, TIMEOUT};
-use compat::{Kind, Settings, ours, ports, slow_disk, wait_until};
+use harness::client::Session;
+use harness::ensemble::{CONFIG_NODE, Change, Config, Ensemble, Id, Ports, TIMEOUT};
+use harness::{Kind, Settings, ours, ports, slow_disk, wait_until};
 use procfs::net::TcpState;
 use rustix::process::Signal;
 use wire::{Acl, CreateMode, ErrorCode, Perms, SetAclRequest, WriteRequest};

@@ -3,9 +3,9 @@
 use std::fs;
 
 use anyhow::{Context, Result};
-use compat::client::Session;
-use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
-use compat::{Kind, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use harness::{Kind, wait_until};
 
 use crate::reconfig::support::{assert_present, assert_settled, write_through};
 

@@ -1,8 +1,8 @@
 //! Reconfiguration through Curator. kazoo's own tests for it are in `kazoo/ensemble.txt`.
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Ensemble, SUPER_USER};
-use compat::{ChildProcess, Kind, class_path, java, javac, ours};
+use harness::ensemble::{Ensemble, SUPER_USER};
+use harness::{ChildProcess, Kind, class_path, java, javac, ours};
 
 /// Curator starts with server 1's address alone, and keeps its session after that server is gone.
 #[test]

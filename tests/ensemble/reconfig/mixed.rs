@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::Read;
 
 use anyhow::Result;
-use compat::ensemble::{Change, Ensemble, Ports, TIMEOUT};
-use compat::{JAVA, Kind, wait_until};
+use harness::ensemble::{Change, Ensemble, Ports, TIMEOUT};
+use harness::{JAVA, Kind, wait_until};
 use rustix::process::Signal;
 use wire::CreateMode;
 

@@ -4,10 +4,10 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Change, Ensemble, Id, Ports, TIMEOUT};
-use compat::faults::network::Network;
-use compat::harness::wait::wait_until;
-use compat::{JAVA, Kind};
+use harness::ensemble::{Change, Ensemble, Id, Ports, TIMEOUT};
+use harness::faults::network::Network;
+use harness::processes::wait::wait_until;
+use harness::{JAVA, Kind};
 
 const IDS: [Id; 3] = [1, 2, 3];
 const ENABLED: &str = "zookeeper.multiAddress.enabled=true";

@@ -7,10 +7,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use compat::client::{Session, create_body, encoded, watch_body};
-use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
-use compat::faults::port_forwarder::PortForwarder;
-use compat::{JAVA, Kind, Settings, ports, wait_until};
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use harness::faults::port_forwarder::PortForwarder;
+use harness::{JAVA, Kind, Settings, ports, wait_until};
 use wire::{CreateMode, ErrorCode, OpCode};
 
 /// A voter that only some tests start.

@@ -4,8 +4,8 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
-use compat::{JAVA, Kind, Settings, ours, wait_until};
+use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use harness::{JAVA, Kind, Settings, ours, wait_until};
 use rustix::process::Signal;
 use wire::CreateMode;
 
@@ -93,7 +93,7 @@ fn a_write_in_flight_commits_when_the_follower_dies() -> Result<()> {
     }
     let mut session = ensemble.session(LEADER)?;
     ensemble[FOLLOWER].signal(Signal::STOP)?;
-    let body = compat::client::create_body("/pending", None, CreateMode::Persistent);
+    let body = harness::client::create_body("/pending", None, CreateMode::Persistent);
     session.queue(wire::OpCode::Create, &body);
     session.connection.flush()?;
     ensemble.kill(&[FOLLOWER])?;

@@ -6,8 +6,8 @@
 use std::fs;
 
 use anyhow::Result;
-use compat::Kind;
-use compat::ensemble::{Change, Config, Ensemble, Id, Ports};
+use harness::Kind;
+use harness::ensemble::{Change, Config, Ensemble, Id, Ports};
 use rustix::process::Signal;
 
 use crate::reconfig::support::{

@@ -1,9 +1,9 @@
 //! The checks of a `reconfig` request, their order and their error codes.
 
 use anyhow::{Result, ensure};
-use compat::client::{Session, create_body, event, reader};
-use compat::ensemble::{CONFIG_NODE, Change, Config, Ensemble};
-use compat::{JAVA, Kind, ours};
+use harness::client::{Session, create_body, event, reader};
+use harness::ensemble::{CONFIG_NODE, Change, Config, Ensemble};
+use harness::{JAVA, Kind, ours};
 use rustix::process::Signal;
 use wire::ErrorCode::{
     BadArguments, BadVersion, MarshallingError, NewConfigNoQuorum, NoAuth, ReconfigInProgress,

@@ -1,8 +1,8 @@
 //! Membership changes without `reconfig`: the operator edits the lists and restarts the servers.
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::{Kind, Settings, ours, wait_until};
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::{Kind, Settings, ours, wait_until};
 use rustix::process::Signal;
 
 use crate::reconfig::support::{assert_present, disabled, signal, three_of, write_through};

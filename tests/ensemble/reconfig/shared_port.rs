@@ -1,8 +1,8 @@
 //! Members on one machine that have the same quorum port (C-239).
 
 use anyhow::{Result, ensure};
-use compat::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
-use compat::{JAVA, Kind, Release, Settings, Workspace, ours, ports, wait_until};
+use harness::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
+use harness::{JAVA, Kind, Release, Settings, Workspace, ours, ports, wait_until};
 use rustix::process::Signal;
 
 use crate::reconfig::support::write_through;

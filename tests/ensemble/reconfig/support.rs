@@ -3,10 +3,10 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Change, Config, Ensemble, Id, TIMEOUT};
-use compat::network::Network;
-use compat::{Kind, Settings, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Change, Config, Ensemble, Id, TIMEOUT};
+use harness::network::Network;
+use harness::{Kind, Settings, wait_until};
 use rustix::process::Signal;
 use wire::{CreateMode, ErrorCode, OpCode};
 

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id};
-use compat::{Kind, Release, Settings, ours};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id};
+use harness::{Kind, Release, Settings, ours};
 use wire::CreateMode;
 
 const LIMIT_MIB: u64 = 96;
@@ -68,7 +68,7 @@ fn join_with_backlog(kind: Kind) -> Result<Ensemble> {
         port: Some(ensemble.addr(member).port()),
         ..ensemble[member].settings().clone()
     };
-    ensemble[member] = compat::Server::spawn(kind, &settings)?;
+    ensemble[member] = harness::Server::spawn(kind, &settings)?;
     ensemble[leader].wait_for_log("SNAP")?;
     write(&mut session, 5 * ZNODES)?;
     ensemble.proxy.as_ref().context("no proxy")?.hold(&[]);

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::{Kind, Release, Runner, Server, Settings, ours, retry};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::{Kind, Release, Runner, Server, Settings, ours, retry};
 use rustix::process::Signal;
 
 use crate::identity::restores::{copy_data, create, create_logged, rookeeper};

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id};
-use compat::{JAVA, Kind, Server, Settings, ours};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id};
+use harness::{JAVA, Kind, Server, Settings, ours};
 
 use crate::identity::restores::{create, create_logged, rookeeper};
 use crate::support::names;

@@ -2,9 +2,9 @@
 
 use anyhow::{Result, ensure};
 use base::Zxid;
-use compat::client::{Connection, NEW_SESSION};
-use compat::ensemble::Ensemble;
-use compat::ours;
+use harness::client::{Connection, NEW_SESSION};
+use harness::ensemble::Ensemble;
+use harness::ours;
 use wire::ConnectRequest;
 
 #[test]

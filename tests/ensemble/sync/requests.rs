@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::client::{Session, encoded};
-use compat::ensemble::Ensemble;
-use compat::ours;
+use harness::client::{Session, encoded};
+use harness::ensemble::Ensemble;
+use harness::ours;
 use rustix::process::Signal;
 use wire::{OpCode, PathRequest};
 

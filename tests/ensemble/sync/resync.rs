@@ -4,10 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::load::{self, BurstEnd, Load};
-use compat::{Kind, Release, Server, ours, workspace};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::load::{self, BurstEnd, Load};
+use harness::{Kind, Release, Server, ours, workspace};
 use tempfile::TempDir;
 use wire::CreateMode;
 

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::TIMEOUT;
-use compat::process::Background;
-use compat::{Workspace, http, ports, retry, runbook, workspace};
+use harness::ensemble::TIMEOUT;
+use harness::process::Background;
+use harness::{Workspace, http, ports, retry, runbook, workspace};
 
 const TABLE: &str = "/warehouse/events";
 

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::differential::cross_open::cross_open;
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::{Conditions, ForeignClient, JAVA, Kind, Server, Settings, ours, retry};
+use harness::differential::cross_open::cross_open;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::{Conditions, ForeignClient, JAVA, Kind, Server, Settings, ours, retry};
 
 const TABLES: [&str; 3] = ["db.map", "db.plain", "db.keyed"];
 

@@ -1,9 +1,9 @@
 //! Multis that only Keeper's extensions admit, in a log that Apache ZooKeeper must read.
 
 use anyhow::Result;
-use compat::client::{Session, create_body, encoded, multi_body, reader};
-use compat::differential::cross_open::cross_open;
-use compat::{JAVA, Kind, Server, Settings};
+use harness::client::{Session, create_body, encoded, multi_body, reader};
+use harness::differential::cross_open::cross_open;
+use harness::{JAVA, Kind, Server, Settings};
 use wire::keeper::FEATURE_FLAGS;
 use wire::{CreateMode, DeleteRequest, MultiHeader, OpCode};
 

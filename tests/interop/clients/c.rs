@@ -3,8 +3,8 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::script::Target;
-use compat::{ChildProcess, Conditions, Kind, Settings, Switch, TestBed, load, workspace};
+use harness::script::Target;
+use harness::{ChildProcess, Conditions, Kind, Settings, Switch, TestBed, load, workspace};
 
 /// Commands and the text that their output must contain, which is empty if the shell prints
 /// nothing. `ZNONODE` is -101, `ZNOCHILDRENFOREPHEMERALS` -108, `ZNODEEXISTS` -110, `ZNOTEMPTY`

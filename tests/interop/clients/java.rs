@@ -1,7 +1,7 @@
 //! Runs small programs on each supported release of the Java client, and on ZkClient and Curator.
 
 use anyhow::{Result, ensure};
-use compat::{Conditions, Kind, Settings, Switch, TestBed, class_path, java, javac, load, script};
+use harness::{Conditions, Kind, Settings, Switch, TestBed, class_path, java, javac, load, script};
 
 /// A program's name and the number of behaviors that it checks.
 type Program = (&'static str, usize);

@@ -17,11 +17,11 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::harness::kdc::{self, Kdc};
-use compat::harness::server_conditions;
-use compat::process::{run_lines, run_quiet};
-use compat::workspace;
-use compat::{Conditions, Kind, Release, Switch, ports};
+use harness::process::{run_lines, run_quiet};
+use harness::processes::kdc::{self, Kdc};
+use harness::processes::server_conditions;
+use harness::workspace;
+use harness::{Conditions, Kind, Release, Switch, ports};
 
 /// Number of concurrent pytest processes, each with its own server. The tests mostly wait.
 const WORKERS: usize = 4;
@@ -221,7 +221,7 @@ fn source() -> PathBuf {
 }
 
 fn list(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("dev/compat/kazoo").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("dev/clients/kazoo").join(name)
 }
 
 /// Reads the test names in a list file, where `#` starts a comment.

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::test_bed::SECURITY;
-use compat::{Conditions, Kind, Settings, TestBed, load, script, workspace};
+use harness::test_bed::SECURITY;
+use harness::{Conditions, Kind, Settings, TestBed, load, script, workspace};
 
 /// Number of behaviors that the program checks.
 const BEHAVIORS: usize = 30;
@@ -28,7 +28,7 @@ fn conditions() -> Conditions {
 
 fn check(mut bed: TestBed) -> Result<()> {
     let mut node = Command::new("node");
-    node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("dev/compat/node/client.js"));
+    node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("dev/clients/node/client.js"));
     node.env("NODE_PATH", workspace::cache().join("node/node_modules"));
     let passed = script::run(bed.endpoint().pass_to(&mut node), &mut bed)?;
     ensure!(

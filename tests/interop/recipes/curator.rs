@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::ForeignClient;
-use compat::library::recipes::{block_on, eventually, expect, sessions_on, test_bed, within};
+use harness::ForeignClient;
+use harness::library::recipes::{block_on, eventually, expect, sessions_on, test_bed, within};
 use rookeeper_recipes::{
     Barrier, ById, ByPriority, Cache, Counter, Delayed, DoubleBarrier, IdAllocator, LeaderLatch,
     LeaderSelector, Member, MultiLock, Mutex, PersistentNode, Plain, Queue, ReadWriteLock,

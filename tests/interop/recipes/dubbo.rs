@@ -3,10 +3,10 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::TIMEOUT;
-use compat::harness::browser;
-use compat::network::Network;
-use compat::{
+use harness::ensemble::TIMEOUT;
+use harness::network::Network;
+use harness::processes::browser;
+use harness::{
     Conditions, ForeignClient, Kind, Settings, Switch, TestBed, ports, retry, runbook, script,
 };
 

@@ -1,8 +1,8 @@
 //! Interoperability of the recipes with a program that uses kazoo 2.11.
 
 use anyhow::Result;
-use compat::ForeignClient;
-use compat::library::recipes::{block_on, eventually, expect, sessions_on, test_bed, within};
+use harness::ForeignClient;
+use harness::library::recipes::{block_on, eventually, expect, sessions_on, test_bed, within};
 use rookeeper_recipes::{
     Barrier, Counter, DoubleBarrier, Kazoo, Layout, LeaderSelector, Member, Mutex, Queue,
     ReadWriteLock, Semaphore, Sessions,

@@ -1,8 +1,8 @@
 //! Concurrency checks between a Rust recipe and a program that uses another client.
 
 use anyhow::{Context, Result, ensure};
-use compat::ForeignClient;
-use compat::library::recipes::{expect, within};
+use harness::ForeignClient;
+use harness::library::recipes::{expect, within};
 use rookeeper_client::Client;
 use rookeeper_recipes::{Error, LockGuard, ReadWriteLock, Semaphore, Sessions};
 

@@ -1,8 +1,8 @@
 //! Interoperability with a Spring Boot application that uses Spring Cloud Zookeeper.
 
 use anyhow::{Context, Result};
-use compat::ForeignClient;
-use compat::library::recipes::{block_on, eventually, expect, sessions_on, test_bed};
+use harness::ForeignClient;
+use harness::library::recipes::{block_on, eventually, expect, sessions_on, test_bed};
 use rookeeper_recipes::{Configuration, OUT_OF_SERVICE, ServiceInstance, Services, Sessions, UP};
 
 #[test]

@@ -4,9 +4,9 @@
 //! other configurations, chosen by the seed. `ROOKEEPER_CLIENT=all` runs all five.
 
 use anyhow::Result;
-use compat::library::client::{self, Case, Fixture, is_full_run};
-use compat::test_bed::SECURITY;
-use compat::{Conditions, Failures, Kind, Release, workspace};
+use harness::library::client::{self, Case, Fixture, is_full_run};
+use harness::test_bed::SECURITY;
+use harness::{Conditions, Failures, Kind, Release, workspace};
 
 use crate::client::examples;
 
@@ -18,7 +18,7 @@ macro_rules! define_table {
     };
 }
 
-compat::with_client_cases!(define_table);
+harness::with_client_cases!(define_table);
 
 /// Runs cases against one ensemble, because Java servers are slow to start.
 fn run_cases(mut fixture: Fixture, cases: &[(&str, &'static str, Case)]) -> Result<()> {

@@ -1,7 +1,7 @@
 //! Runs the client library's examples unchanged.
 
 use anyhow::{Error, Result, ensure};
-use compat::library::client::{Case, Fixture, block_on, expect};
+use harness::library::client::{Case, Fixture, block_on, expect};
 
 #[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../crates/client/examples/configuration.rs"]

@@ -1,8 +1,8 @@
 //! Each case of the client library against one Rookeeper server.
 
 use anyhow::Result;
-use compat::library::client;
-use compat::{Conditions, Kind};
+use harness::library::client;
+use harness::{Conditions, Kind};
 
 macro_rules! define_tests {
     ($($root:literal => $module:ident::$name:ident,)*) => {$(
@@ -14,4 +14,4 @@ macro_rules! define_tests {
     )*};
 }
 
-compat::with_client_cases!(define_tests);
+harness::with_client_cases!(define_tests);

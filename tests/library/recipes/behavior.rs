@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::library::recipes::{block_on, eventually, expect, sessions_on, test_bed, within};
+use harness::library::recipes::{block_on, eventually, expect, sessions_on, test_bed, within};
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, Perms};
 use rookeeper_recipes::{
     Cache, Change, Configuration, Counter, DoubleBarrier, Error, IdAllocator, InstanceChange,

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex as Lock};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::library::client::block_on as block_on_one_thread;
-use compat::library::recipes::{block_on, eventually, expect, sessions, start, within};
+use harness::library::client::block_on as block_on_one_thread;
+use harness::library::recipes::{block_on, eventually, expect, sessions, start, within};
 use rookeeper_client::{Acl, Client, ErrorCode, Perms};
 use rookeeper_recipes::{
     Barrier, Cache, Configuration, Counter, Error, LeaderLatch, Member, Mutex, Names,

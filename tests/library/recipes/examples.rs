@@ -1,7 +1,7 @@
 //! Runs the recipes' examples unchanged.
 
 use anyhow::Result;
-use compat::library::recipes::{block_on, expect, sessions_on, test_bed, within};
+use harness::library::recipes::{block_on, expect, sessions_on, test_bed, within};
 
 #[expect(dead_code, reason = "the example's main is not called")]
 #[path = "../../../crates/recipes/examples/recipes/main.rs"]

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::connection_cutter::{ConnectionCutter, Cut};
-use compat::ensemble::Ensemble;
-use compat::library::recipes::{block_on, expect, start, within};
-use compat::{Server, Settings, ours, workspace};
+use harness::connection_cutter::{ConnectionCutter, Cut};
+use harness::ensemble::Ensemble;
+use harness::library::recipes::{block_on, expect, start, within};
+use harness::{Server, Settings, ours, workspace};
 use rookeeper_client::{Client, Retry};
 use rookeeper_recipes::{
     Error, Mutex as Lock, PersistentNode, Queue, ReadWriteLock, Semaphore, Sessions,
@@ -252,7 +252,7 @@ fn semaphore_returns_no_lease_of_an_expired_session() -> Result<()> {
     block_on(async {
         let semaphore = Semaphore::new(&sessions_expiring_on_delete(&server).await?, "/leases", 1);
         let _lease = within("a lease", semaphore.acquire()).await??;
-        let others = compat::library::recipes::sessions(&server).await?;
+        let others = harness::library::recipes::sessions(&server).await?;
         expect("leases in use", &Semaphore::new(&others, "/leases", 1).leases_in_use().await?, &1)
     })
 }

@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::library::recipes::{block_on, expect, sessions_on, test_bed, within};
 use futures_util::{Stream, StreamExt};
+use harness::library::recipes::{block_on, expect, sessions_on, test_bed, within};
 use rookeeper_client::{Retry, State, StatusWatch, Watch};
 use rookeeper_recipes::{
     Cache, Changes, Error, InstanceChange, InstanceChanges, LeaderLatch, Member, Monitor,

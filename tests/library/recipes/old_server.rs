@@ -1,9 +1,9 @@
 //! Recipes against Apache ZooKeeper 3.4.
 
 use anyhow::{Context, Result};
-use compat::client::Session;
-use compat::library::recipes::{block_on, expect, sessions, within};
-use compat::{Kind, Release, Server};
+use harness::client::Session;
+use harness::library::recipes::{block_on, expect, sessions, within};
+use harness::{Kind, Release, Server};
 use rookeeper_recipes::{Cache, Change};
 use wire::CreateMode;
 

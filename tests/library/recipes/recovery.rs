@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::connection_cutter::{ConnectionCutter, Cut};
-use compat::faults::port_forwarder::PortForwarder;
-use compat::library::client::block_on as block_on_one_thread;
-use compat::library::recipes::{block_on, expect, sessions, start, test_bed, within};
-use compat::{Server, ports};
 use futures_util::FutureExt;
+use harness::connection_cutter::{ConnectionCutter, Cut};
+use harness::faults::port_forwarder::PortForwarder;
+use harness::library::client::block_on as block_on_one_thread;
+use harness::library::recipes::{block_on, expect, sessions, start, test_bed, within};
+use harness::{Server, ports};
 use rookeeper_client::{Client, ErrorCode, State};
 use rookeeper_recipes::{
     Cache, Change, DoubleBarrier, Error, LeaderLatch, LockGuard, Mutex, Queue, Role, Sessions,

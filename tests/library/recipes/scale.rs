@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use anyhow::{Result, ensure};
-use compat::library::recipes::{block_on, expect, sessions, start, within};
-use compat::{Server, Status};
 use futures_util::FutureExt;
 use futures_util::future::try_join_all;
+use harness::library::recipes::{block_on, expect, sessions, start, within};
+use harness::{Server, Status};
 use rookeeper_client::Client;
 use rookeeper_recipes::{ByPriority, Cache, Configuration, Queue, Sessions};
 

@@ -9,8 +9,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::library::recipes::{block_on, eventually, expect};
-use compat::{ChildProcess, Runner, workspace};
+use harness::library::recipes::{block_on, eventually, expect};
+use harness::{ChildProcess, Runner, workspace};
 use rookeeper_client::Client;
 use rustix::process::Signal;
 

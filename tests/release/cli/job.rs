@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Child;
 
 use anyhow::{Context, Result};
-use compat::{Outcome, Runner, wait_for};
+use harness::{Outcome, Runner, wait_for};
 use rustix::process::{
     Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
 };

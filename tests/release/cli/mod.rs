@@ -13,7 +13,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::{Outcome, Server, ports, retry, workspace};
+use harness::{Outcome, Server, ports, retry, workspace};
 use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::{Map, Value};

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::{Ensemble, Id};
-use compat::harness::kdc::{Kdc, REALM, jaas_section};
-use compat::{JAVA, Kind, Release, Runner, Server, Settings, ports, workspace};
+use harness::ensemble::{Ensemble, Id};
+use harness::processes::kdc::{Kdc, REALM, jaas_section};
+use harness::{JAVA, Kind, Release, Runner, Server, Settings, ports, workspace};
 use rookeeper_client::{Client, ClientBuilder, ConnectError, Sasl, Tls};
 use rustix::process::Signal;
 use tempfile::tempdir;

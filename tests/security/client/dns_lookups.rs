@@ -6,10 +6,10 @@ use std::net::{SocketAddr, TcpListener};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::harness::kdc::{Kdc, REALM, jaas_section};
-use compat::harness::wait::wait_until;
-use compat::{ChildProcess, Kind, Runner, Server, Settings, http, ours, ports};
+use harness::ensemble::Ensemble;
+use harness::processes::kdc::{Kdc, REALM, jaas_section};
+use harness::processes::wait::wait_until;
+use harness::{ChildProcess, Kind, Runner, Server, Settings, http, ours, ports};
 use rookeeper_client::{AddressError, Client, ConnectError, Security, State};
 use tempfile::tempdir;
 

@@ -10,8 +10,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use compat::harness::wait::wait_until;
-use compat::network::Network;
+use harness::network::Network;
+use harness::processes::wait::wait_until;
 use simple_dns::rdata::{CNAME, RData, SRV};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, RCODE, ResourceRecord, TYPE};
 use tempfile::TempDir;

@@ -1,7 +1,7 @@
 //! The properties of the Java client in our commands: the client's key store, and unknown keys.
 
 use anyhow::{Result, ensure};
-use compat::{Kind, Server};
+use harness::{Kind, Server};
 
 use crate::client::connections::{check, java_shell};
 use crate::tls::support::Pki;

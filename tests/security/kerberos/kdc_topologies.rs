@@ -7,8 +7,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::kdc::{Kdc, REALM, jaas_section};
-use compat::{Kind, Release, Server, Settings, java, ports};
+use harness::kdc::{Kdc, REALM, jaas_section};
+use harness::{Kind, Release, Server, Settings, java, ports};
 use tempfile::tempdir;
 
 use crate::client::connections::check;

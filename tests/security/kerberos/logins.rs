@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::kdc::{ENCTYPES, Kdc, REALM};
+use harness::kdc::{ENCTYPES, Kdc, REALM};
 use sasl::{ClientLogin, Section, ServerLogin, Service, Step};
 
 const SERVICE: &str = "zookeeper/localhost";

@@ -8,11 +8,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::client::{Session, create_body, encoded, watch_body};
-use compat::ensemble::Ensemble;
-use compat::harness::kdc::{ENCTYPES, Kdc, REALM, jaas_section, libraries};
-use compat::process::run_quiet;
-use compat::{ChildProcess, Kind, Release, Server, Settings, java, javac, load, workspace};
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::ensemble::Ensemble;
+use harness::process::run_quiet;
+use harness::processes::kdc::{ENCTYPES, Kdc, REALM, jaas_section, libraries};
+use harness::{ChildProcess, Kind, Release, Server, Settings, java, javac, load, workspace};
 use tempfile::tempdir;
 use wire::{CreateMode, ErrorCode, OpCode};
 
@@ -21,7 +21,7 @@ use crate::tls::support::{Pki, connect};
 const PROVIDER: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 const MODULE: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 
-/// `dev/compat/java/Sasl.java`.
+/// `dev/clients/java/Sasl.java`.
 struct JavaClient(ChildProcess);
 
 impl JavaClient {
@@ -302,7 +302,7 @@ fn doctor_tries_a_ticket_from_the_kdc_on_the_keytab() -> Result<()> {
     let doctor = format!(
         "rookeeper doctor -Djava.security.auth.login.config=jaas -Djava.security.krb5.conf={} {} d",
         kdc.krb5_conf().display(),
-        compat::ports::free(1)
+        harness::ports::free(1)
     );
     let expect = |result: &str| {
         crate::client::connections::check(folder.path(), "", &format!("{doctor} => {result}"))

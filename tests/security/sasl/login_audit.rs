@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::kdc::{Kdc, REALM, jaas_section};
-use compat::{Kind, Release, Server, Settings};
+use harness::ensemble::Ensemble;
+use harness::kdc::{Kdc, REALM, jaas_section};
+use harness::{Kind, Release, Server, Settings};
 
 const MEMBER: &str = "zkquorum/127.0.0.1";
 

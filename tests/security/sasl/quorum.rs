@@ -7,10 +7,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::kdc::{Kdc, jaas_section};
-use compat::load::{self, Load};
-use compat::{JAVA, Kind, Server, Settings, ours, wait_until, workspace};
+use harness::ensemble::Ensemble;
+use harness::kdc::{Kdc, jaas_section};
+use harness::load::{self, Load};
+use harness::{JAVA, Kind, Server, Settings, ours, wait_until, workspace};
 use wire::{QuorumAuthPacket, QuorumAuthStatus};
 
 /// The switches, in the order of the rolling upgrade.
@@ -200,7 +200,7 @@ fn a_principal_of_another_host_or_of_none_is_refused() -> Result<()> {
             + &jaas_section("QuorumLearner", name, &kdc.add_principal(name)?);
         let cause = format!(
             "SASL authentication failed: \"{name}@{}\" is not a principal of a host",
-            compat::kdc::REALM
+            harness::kdc::REALM
         );
         assert_refused(&mut ensemble, 3, &jaas, &cause)?;
     }

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use ::tls::Context;
 use anyhow::{Context as _, Result, ensure};
-use compat::bad_clients::raise_file_limit;
-use compat::client::{Session, create_body, watch_body};
-use compat::{Kind, Release, Runner, Server, four_letter_word, java, javac, process, wait_until};
+use harness::bad_clients::raise_file_limit;
+use harness::client::{Session, create_body, watch_body};
+use harness::{Kind, Release, Runner, Server, four_letter_word, java, javac, process, wait_until};
 use wire::{CreateMode, OpCode};
 
 use crate::tls::support::{
@@ -187,7 +187,7 @@ fn tls_can_be_the_only_port() -> Result<()> {
     fs::write(pki.path("zoo.cfg"), config)?;
     let mut command = Runner::rookeeper();
     command.args(["server", "zoo.cfg"]);
-    let _server = compat::ChildProcess::start(command.current_dir(pki.folder()))?;
+    let _server = harness::ChildProcess::start(command.current_dir(pki.folder()))?;
     let client = pki.load("trustStore.location=@ca.crt")?;
     wait_until("the server serves", DEADLINE, || {
         Ok(word(&client, address, "conf").is_ok_and(|it| it.contains("clientPort=-1\n")))
@@ -206,10 +206,10 @@ fn tls_the_status_script_reaches_a_server_with_only_a_secure_port() -> Result<()
         [(stores, 0, "Client SSL: true.\nMode: standalone\n"), ("", 1, "in CLIENT_JVMFLAGS")]
     {
         fs::write(pki.path("java.env"), format!("CLIENT_JVMFLAGS='{flags}'"))?;
-        let mut script = Runner::new(compat::workspace::root().join("bin/zkServer.sh"));
+        let mut script = Runner::new(harness::workspace::root().join("bin/zkServer.sh"));
         script.args(["--config", ".", "status", "tls.cfg"]).current_dir(pki.folder());
         let output = script
-            .env("ROOKEEPER", compat::workspace::binary())
+            .env("ROOKEEPER", harness::workspace::binary())
             .env("ZOO_LOG_DIR", ".")
             .output()?;
         let text = String::from_utf8([output.stdout, output.stderr].concat())?;

@@ -11,7 +11,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use compat::{ChildProcess, Release, java, javac, process, workspace};
+use harness::{ChildProcess, Release, java, javac, process, workspace};
 use tls::rustls::StreamOwned;
 use tls::{Context, Purpose, Settings};
 

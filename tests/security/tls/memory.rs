@@ -6,8 +6,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::thread;
 
 use anyhow::{Result, ensure};
-use compat::bad_clients::raise_file_limit;
-use compat::{Server, wait_until};
+use harness::bad_clients::raise_file_limit;
+use harness::{Server, wait_until};
 use tls::Context;
 
 use crate::tls::support::{DEADLINE, Pki, issue_and_revoke, wait_for_log, word};

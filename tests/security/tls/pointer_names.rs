@@ -6,9 +6,9 @@ use std::process::Command;
 use std::{fs, thread};
 
 use anyhow::{Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::network::Network;
-use compat::ours;
+use harness::ensemble::Ensemble;
+use harness::network::Network;
+use harness::ours;
 use simple_dns::rdata::{PTR, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, ResourceRecord, TYPE};
 
@@ -67,7 +67,7 @@ fn any_name_counts_that_resolves_back() -> Result<()> {
         let wrapper = start_name_server(pki.folder())?;
 
         // Without FIPS mode, the side that connects also looks its peer's address up.
-        let of_member = |folder: &Path| compat::Settings {
+        let of_member = |folder: &Path| harness::Settings {
             wrapper: wrapper.clone(),
             ..settings(&pki, folder, "sslQuorum=true fips-mode=false")
         };

@@ -3,9 +3,9 @@
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
 use anyhow::{Result, ensure};
-use compat::client::{Connection, Session};
-use compat::ensemble::{Change, Ensemble, Id, TIMEOUT};
-use compat::{Kind, Release, Settings, Workspace, ports, retry, wait_until};
+use harness::client::{Connection, Session};
+use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use harness::{Kind, Release, Settings, Workspace, ports, retry, wait_until};
 
 use crate::tls::support::{LOCALHOST, Pki, connect, word};
 

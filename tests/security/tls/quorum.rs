@@ -4,10 +4,10 @@ use std::net::TcpStream;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::load::{self, Load};
-use compat::{Kind, Release, Server, Settings, workspace};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::load::{self, Load};
+use harness::{Kind, Release, Server, Settings, workspace};
 use wire::CreateMode;
 
 use crate::tls::support::{LOCALHOST, Pki, wait_for_log, word};

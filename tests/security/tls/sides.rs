@@ -3,8 +3,8 @@
 use std::io::{Read, Write};
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Release, Server, Workspace, ports, wait_until};
+use harness::ensemble::Ensemble;
+use harness::{JAVA, Kind, Release, Server, Workspace, ports, wait_until};
 
 use crate::tls::quorum::{respawn, settings};
 use crate::tls::support::{DEADLINE, LOCALHOST, Pki, connect, wait_for_log, word};

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::{Kind, Server, Settings, ports, process};
+use harness::{Kind, Server, Settings, ports, process};
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use tempfile::TempDir;
 use tls::rustls::{ClientConnection, StreamOwned};

@@ -1,8 +1,8 @@
 //! Who may run admin commands where the client port enforces authentication (C-180).
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::{Kind, Server};
+use harness::client::Session;
+use harness::{Kind, Server};
 use wire::{Acl, Id, Perms};
 
 use crate::admin::support::{command, request, set_acl, settings, start};

@@ -4,10 +4,10 @@ use std::fs;
 use std::io::Write;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, encoded};
-use compat::ensemble::Ensemble;
-use compat::http::Reply;
-use compat::{JAVA, Kind, Server, Settings, wait_until};
+use harness::client::{Session, encoded};
+use harness::ensemble::Ensemble;
+use harness::http::Reply;
+use harness::{JAVA, Kind, Server, Settings, wait_until};
 use wire::{Acl, CreateMode, Id, OpCode, Perms, SetAclRequest};
 
 use crate::admin::support::{

@@ -3,9 +3,9 @@
 use std::io::{Read, Write};
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::http::Reply;
-use compat::{Kind, Runner, Server, process, wait_until};
+use harness::client::Session;
+use harness::http::Reply;
+use harness::{Kind, Runner, Server, process, wait_until};
 use tls::rustls::StreamOwned;
 use tls::{Context, Purpose};
 use wire::CreateMode;

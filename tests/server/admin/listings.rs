@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::Shutdown;
 
 use anyhow::{Result, ensure};
-use compat::Kind;
-use compat::client::{create_body, encoded, watch_body};
+use harness::Kind;
+use harness::client::{create_body, encoded, watch_body};
 use wire::{CreateMode, MultiHeader, OpCode};
 
 use crate::admin::support::{call_all, command, connect, create_children, start};

@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 
 use anyhow::{Context, Result, ensure};
-use compat::{ChildProcess, Kind, Runner, Server, ports, wait_until};
+use harness::{ChildProcess, Kind, Runner, Server, ports, wait_until};
 
 use crate::admin::support::{DEADLINE, address, command, connect, get, prometheus_lines, settings};
 

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use compat::client::{Session, create_body, encoded};
-use compat::ensemble::{Ensemble, EnsembleBuilder};
-use compat::http::{self, Reply};
-use compat::{Kind, Server, Settings, ports, wait_until};
+use harness::client::{Session, create_body, encoded};
+use harness::ensemble::{Ensemble, EnsembleBuilder};
+use harness::http::{self, Reply};
+use harness::{Kind, Server, Settings, ports, wait_until};
 use tempfile::TempDir;
 use wire::{Acl, CreateMode, OpCode, SetAclRequest};
 

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use compat::client::{encoded, watch_body};
-use compat::four_letter_word;
+use harness::client::{encoded, watch_body};
+use harness::four_letter_word;
 use wire::{AddWatchMode, AddWatchRequest, CreateMode, OpCode};
 
 use crate::known_faults::{Fixture, open};

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 
 use anyhow::{Context, Result};
-use compat::http::{self, Reply};
-use compat::{Kind, Server, ports};
+use harness::http::{self, Reply};
+use harness::{Kind, Server, ports};
 use serde_json::{Value, json};
 
 use crate::admin::support::{DEADLINE, connect, settings};

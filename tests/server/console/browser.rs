@@ -1,12 +1,12 @@
-//! The web console in headless Chromium. The scenarios are in `dev/compat/console`.
+//! The web console in headless Chromium. The scenarios are in `dev/clients/console`.
 
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use compat::ensemble::Ensemble;
-use compat::harness::browser;
-use compat::script::{self, Target};
-use compat::{Kind, Release, Server, Settings};
+use harness::ensemble::Ensemble;
+use harness::processes::browser;
+use harness::script::{self, Target};
+use harness::{Kind, Release, Server, Settings};
 
 /// The time limit for all scenarios of a program. Each wait of a scenario has a deadline of its
 /// own, so this limit must not judge the speed of a browser on a busy machine.
@@ -30,7 +30,7 @@ fn console_is_guarded() -> Result<()> {
     let jaas = folder.path().join("jaas.conf");
     let module = "org.apache.zookeeper.server.auth.DigestLoginModule";
     std::fs::write(&jaas, format!("Server {{ {module} required user_ann=\"secret\"; }};"))?;
-    let port = compat::ports::free(1);
+    let port = harness::ports::free(1);
     let settings = Settings::new(folder.path())
         .line("rookeeper.memoryLimit=256m")
         .line("4lw.commands.whitelist=srvr")
@@ -63,9 +63,9 @@ fn console_shows_and_frees_space_in_apache_zookeeper() -> Result<()> {
 /// C-195, C-196
 #[test]
 fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
-    let (folder, port) = (tempfile::tempdir()?, compat::ports::free(2));
+    let (folder, port) = (tempfile::tempdir()?, harness::ports::free(2));
     // `rookeeper ensemble` has its quorum and election ports at these distances.
-    let ensemble_port = compat::ports::free_with(2, &[707, 1707]);
+    let ensemble_port = harness::ports::free_with(2, &[707, 1707]);
     let mut arguments = [port, port + 1, ensemble_port].map(|it| it.to_string()).to_vec();
     arguments.push(folder.path().display().to_string());
     run("sessions.js", &arguments, &mut Mocks, 5)
@@ -73,7 +73,7 @@ fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
 
 #[test]
 fn console_shows_history_and_undoes_it() -> Result<()> {
-    let (folder, port) = (tempfile::tempdir()?, compat::ports::free(2));
+    let (folder, port) = (tempfile::tempdir()?, harness::ports::free(2));
     let admin = format!("http://127.0.0.1:{}", port + 1);
     let settings = Settings::new(folder.path())
         .line(format!("rookeeper.consolePort={port}"))
@@ -88,7 +88,7 @@ fn console_shows_history_and_undoes_it() -> Result<()> {
 
 #[test]
 fn console_keeps_ensembles_apart_and_speaks_chinese() -> Result<()> {
-    let (folders, port) = ([tempfile::tempdir()?, tempfile::tempdir()?], compat::ports::free(1));
+    let (folders, port) = ([tempfile::tempdir()?, tempfile::tempdir()?], harness::ports::free(1));
     let settings = Settings::new(folders[0].path())
         .line("admin.enableServer=true\nadmin.serverAddress=127.0.0.1")
         .line(format!("admin.serverPort={port}"))

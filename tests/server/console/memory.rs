@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use compat::client::{Session, watch_body};
-use compat::http::Reply;
+use harness::client::{Session, watch_body};
+use harness::http::Reply;
 use serde_json::{Value, json};
 use wire::{Acl, CreateMode, Id, OpCode, Perms};
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::{ChildProcess, Kind, Runner, Server, ports, wait_until, workspace};
+use harness::client::Session;
+use harness::{ChildProcess, Kind, Runner, Server, ports, wait_until, workspace};
 use serde_json::json;
 use wire::{Acl, CreateMode, Id, Perms};
 

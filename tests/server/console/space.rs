@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::client::Session;
+use harness::client::Session;
 use serde_json::{Value, json};
 
 use crate::admin::support::{DEADLINE, create_children};
@@ -51,7 +51,7 @@ fn count_locks(tab: &Tab) -> Result<u64> {
 #[test]
 fn a_wide_directory_is_scanned_and_its_cleanup_can_be_canceled() -> Result<()> {
     // Even the smaller list is too long for a Java client.
-    let count = compat::workspace::by_tier(80_000, 200_000);
+    let count = harness::workspace::by_tier(80_000, 200_000);
     with_locks(count, |tab, other| {
         let job = tab.call("space-apply", &plan_all(tab)?)?;
         poll_until(tab, &job, |it| it["deleted"] != 0)?;

@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use base::Prng;
-use compat::acknowledgement::{self, AckRecipient, TraceReport};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::load::{self, BurstEnd, Load, observed};
-use compat::{Kind, Server, Settings, strace, wait_for, workspace};
+use harness::acknowledgement::{self, AckRecipient, TraceReport};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::load::{self, BurstEnd, Load, observed};
+use harness::{Kind, Server, Settings, strace, wait_for, workspace};
 use wire::CreateMode;
 
 /// A kill counts only if the server has acknowledged this many writes since its start, and leaves

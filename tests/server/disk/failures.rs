@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant};
 
-use compat::client::{Session, create_body};
-use compat::small_disk::SmallDisk;
-use compat::standalone::{TIMEOUT, folder, settings, start};
-use compat::strace::traced;
-use compat::{Kind, Server, Settings, assert_soon};
+use harness::client::{Session, create_body};
+use harness::small_disk::SmallDisk;
+use harness::standalone::{TIMEOUT, folder, settings, start};
+use harness::strace::traced;
+use harness::{Kind, Server, Settings, assert_soon};
 use wire::{CreateMode, OpCode, ReplyHeader, RequestHeader};
 
 /// The exit code after a disk failure (C-012).

@@ -2,9 +2,9 @@
 //! it consistent.
 
 use base::{Prng, SessionId};
-use compat::client::Session;
-use compat::fixtures::{self, Node, Snapshot};
-use compat::workspace;
+use harness::client::Session;
+use harness::fixtures::{self, Node, Snapshot};
+use harness::workspace;
 use storage::{Case, Layout, RealDisk, RecoveryOptions, recover};
 use wire::{
     Acl, DeleteRequest, DeleteTxn, OpCode, Perms, SetAclRequest, SetDataRequest, Txn, WriteRequest,

@@ -3,7 +3,7 @@
 use std::fs;
 
 use base::{SessionId, Zxid};
-use compat::fixtures::{LOG_HEADER, Snapshot, create, created, entry, log};
+use harness::fixtures::{LOG_HEADER, Snapshot, create, created, entry, log};
 use storage::{DataDirectory, DirectoryOptions};
 use wire::{CreateMode, Txn};
 

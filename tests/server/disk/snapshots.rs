@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use compat::fixtures::{Node, Snapshot, create, log};
-use compat::{Kind, Release, Server, StartFailure, Workspace, assert_soon};
+use harness::fixtures::{Node, Snapshot, create, log};
+use harness::{Kind, Release, Server, StartFailure, Workspace, assert_soon};
 use wire::{CreateMode, StatPersisted};
 
 use crate::known_faults::{Fixture, open};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::{Prng, SessionId, Zxid};
-use compat::fixtures::{Node, Snapshot, TIME_MS};
+use harness::fixtures::{Node, Snapshot, TIME_MS};
 use tree::{Authenticator, Overlay, Rules, Tree, TxnContext};
 use wire::{Acl, Id, Limits, LogEntry, StatPersisted, WriteRequest};
 

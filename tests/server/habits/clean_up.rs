@@ -3,10 +3,10 @@
 use std::fs;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::slow_disk::with_fsync_delay;
-use compat::strace::traced;
-use compat::{Kind, Server, Settings, fixtures};
+use harness::ensemble::Ensemble;
+use harness::slow_disk::with_fsync_delay;
+use harness::strace::traced;
+use harness::{Kind, Server, Settings, fixtures};
 
 use crate::habits::support::{Written, dirs, files, settings, sh, with_log_dir};
 

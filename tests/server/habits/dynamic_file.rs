@@ -1,9 +1,9 @@
 //! A script reads the dynamic configuration file right after a `reconfig` has returned.
 
 use anyhow::Result;
-use compat::ensemble::{Change, Ensemble};
-use compat::slow_disk::with_fsync_delay;
-use compat::{Kind, Settings};
+use harness::ensemble::{Change, Ensemble};
+use harness::slow_disk::with_fsync_delay;
+use harness::{Kind, Settings};
 
 on_both!(leader_has_the_file_before_any_server_replies);
 

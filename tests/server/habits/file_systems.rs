@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::strace::traced;
-use compat::{JAVA, Kind, Server, Settings};
+use harness::client::Session;
+use harness::strace::traced;
+use harness::{JAVA, Kind, Server, Settings};
 
 use crate::habits::support::{Written, settings};
 

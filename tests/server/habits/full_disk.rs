@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::small_disk::SmallDisk;
-use compat::{Kind, Server, wait_until};
+use harness::client::Session;
+use harness::small_disk::SmallDisk;
+use harness::{Kind, Server, wait_until};
 
 use crate::habits::support::{TIMEOUT, Written, files, settings};
 

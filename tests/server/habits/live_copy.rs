@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::{Kind, Runner, Server, process, wait_until};
+use harness::ensemble::Ensemble;
+use harness::{Kind, Runner, Server, process, wait_until};
 
 use crate::habits::support::{TIMEOUT, Written, count_written, dirs, settings, sh, with_log_dir};
 

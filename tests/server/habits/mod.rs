@@ -7,12 +7,12 @@ macro_rules! on_both {
         mod $habit {
             #[test]
             fn java() -> anyhow::Result<()> {
-                super::$habit(&compat::JAVA)
+                super::$habit(&harness::JAVA)
             }
 
             #[test]
             fn rookeeper() -> anyhow::Result<()> {
-                super::$habit(&compat::Kind::rookeeper())
+                super::$habit(&harness::Kind::rookeeper())
             }
         }
     )*};

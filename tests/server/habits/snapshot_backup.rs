@@ -4,10 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, create_body};
-use compat::ensemble::Ensemble;
-use compat::slow_disk::with_fsync_delay;
-use compat::{Kind, Server, wait_until};
+use harness::client::{Session, create_body};
+use harness::ensemble::Ensemble;
+use harness::slow_disk::with_fsync_delay;
+use harness::{Kind, Server, wait_until};
 use wire::{CreateMode, OpCode};
 
 use crate::habits::support::{TIMEOUT, Written, dirs, files, settings};

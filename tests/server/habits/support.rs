@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use base::Zxid;
-use compat::client::Session;
-use compat::{Server, Settings, process};
+use harness::client::Session;
+use harness::{Server, Settings, process};
 use storage::FileName;
 use wire::CreateMode;
 

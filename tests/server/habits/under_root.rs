@@ -1,7 +1,7 @@
 //! Commands under root leave files that the server's user can use.
 
 use anyhow::{Context, Result};
-use compat::{Workspace, workspace};
+use harness::{Workspace, workspace};
 
 #[test]
 fn root_writes_as_the_owner_of_the_directory_or_prints_the_chown() -> Result<()> {

@@ -1,6 +1,6 @@
 //! How the Helm chart's programs read the members, against local servers.
 
-use compat::{ChildProcess, Workspace, ports};
+use harness::{ChildProcess, Workspace, ports};
 use image::{Members, read_committed_members};
 
 fn read_members(workspace: &Workspace, options: &str) -> Result<Option<Members>, String> {

@@ -3,10 +3,10 @@
 use std::fs;
 
 use anyhow::{Result, ensure};
-use compat::workspace;
+use harness::workspace;
 use yaml_rust2::Yaml;
 
-use compat::container::chart::{Manifest, entries, items, text};
+use harness::container::chart::{Manifest, entries, items, text};
 
 #[test]
 fn invalid_values_are_refused() -> Result<()> {

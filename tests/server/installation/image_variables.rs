@@ -1,5 +1,5 @@
 //! The container image's entry point turns variables into files. Its scripts run in a temporary
-//! root here; `dev/compat/examples/image` runs the whole image.
+//! root here; `dev/checks/examples/image` runs the whole image.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -7,7 +7,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::Command;
 
-use compat::{Runner, workspace};
+use harness::{Runner, workspace};
 use server::config::Properties;
 use yaml_rust2::YamlLoader;
 

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use compat::{Runner, ports, retry, workspace};
 use devtools::installation::lay_out;
+use harness::{Runner, ports, retry, workspace};
 
 /// Limit on waiting for servers to start and form a quorum.
 const TIMEOUT: Duration = Duration::from_secs(30);

@@ -3,7 +3,7 @@
 use std::fs;
 
 use anyhow::{Result, ensure};
-use compat::{ChildProcess, Runner, ports};
+use harness::{ChildProcess, Runner, ports};
 
 use crate::installation::Installation;
 

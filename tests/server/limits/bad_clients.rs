@@ -5,10 +5,10 @@ use std::fs;
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use compat::bad_clients::{connect_bad_client, raise_file_limit};
-use compat::client::{Session, encoded, watch_body};
-use compat::standalone::{folder, settings, start};
-use compat::{Server, assert_soon};
+use harness::bad_clients::{connect_bad_client, raise_file_limit};
+use harness::client::{Session, encoded, watch_body};
+use harness::standalone::{folder, settings, start};
+use harness::{Server, assert_soon};
 use wire::{CreateMode, MultiHeader, OpCode};
 
 fn files(server: &Server) -> usize {

@@ -5,8 +5,8 @@ use std::os::unix::fs::symlink;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, create_body, encoded, reader, watch_body};
-use compat::{Kind, Runner, Server, wait_until, workspace};
+use harness::client::{Session, create_body, encoded, reader, watch_body};
+use harness::{Kind, Runner, Server, wait_until, workspace};
 use tempfile::TempDir;
 use wire::CreateMode::{Ephemeral, EphemeralSequential, Persistent};
 use wire::{AuthPacket, ErrorCode, MultiHeader, OpCode, SetWatchesRequest};

@@ -4,8 +4,8 @@ use std::io::Write;
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
-use compat::client::{Connection, Session, encoded, watch_body};
-use compat::{Server, assert_soon};
+use harness::client::{Connection, Session, encoded, watch_body};
+use harness::{Server, assert_soon};
 use wire::{CreateMode, OpCode, SetDataRequest};
 
 use crate::known_faults::{Fixture, open};

@@ -1,8 +1,8 @@
 //! The warning and the metric for a child list near the Java client's default limit.
 
 use anyhow::Result;
-use compat::client::{Session, create_body, encoded, multi_body, watch_body};
-use compat::{Kind, Server};
+use harness::client::{Session, create_body, encoded, multi_body, watch_body};
+use harness::{Kind, Server};
 use wire::CreateMode::{Persistent, PersistentSequential};
 use wire::OpCode;
 use wire::keeper::{FEATURE_FLAGS, SubtreeRequest};

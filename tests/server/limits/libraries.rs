@@ -3,9 +3,9 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{ChildProcess, class_path, java, javac, ours, workspace};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{ChildProcess, class_path, java, javac, ours, workspace};
 use wire::CreateMode;
 
 use crate::admin::support::{limits_line, settings};
@@ -25,7 +25,7 @@ fn java_and_kazoo_keep_their_connections_for_ten_timeouts() -> Result<()> {
 
     let mut kazoo = Command::new(workspace::cache().join("venv/bin/python"));
     kazoo.env("PYTHONPATH", workspace::cache().join("kazoo"));
-    kazoo.arg(workspace::root().join("dev/compat/kazoo/limited.py"));
+    kazoo.arg(workspace::root().join("dev/clients/kazoo/limited.py"));
     let mut commands = vec![kazoo];
     for release in ["3.4", "3.9"] {
         commands.push(java(&javac::compile(&class_path(release), &["Limited"])?, "Limited"));

@@ -6,10 +6,10 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::bad_clients::raise_file_limit;
-use compat::client::{Session, encoded};
-use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::{Kind, Server, wait_until};
+use harness::bad_clients::raise_file_limit;
+use harness::client::{Session, encoded};
+use harness::slow_disk::{STALL_FILE, with_fsync_delay};
+use harness::{Kind, Server, wait_until};
 use wire::CreateMode::{Ephemeral, Persistent};
 use wire::{OpCode, SetDataRequest};
 

@@ -1,7 +1,7 @@
 //! The limits of clients, quota znodes and `multiRead`.
 
-use compat::Workspace;
-use compat::library::recipes::block_on;
+use harness::Workspace;
+use harness::library::recipes::block_on;
 use rookeeper_client::{Client, ErrorCode};
 
 #[test]

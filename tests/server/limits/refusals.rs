@@ -11,9 +11,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, create_body};
-use compat::process::run_quiet;
-use compat::{Endpoint, ForeignClient, retry, wait_until, workspace};
+use harness::client::{Session, create_body};
+use harness::process::run_quiet;
+use harness::{Endpoint, ForeignClient, retry, wait_until, workspace};
 use wire::CreateMode::{Ephemeral, Persistent, PersistentSequential};
 use wire::ErrorCode::{self, ConnectionLoss, NoAuth, OperationTimeout};
 use wire::OpCode;
@@ -73,7 +73,7 @@ refusals! {
 
 impl Library {
     fn start(self, server: &str, folder: &Path) -> Result<ForeignClient> {
-        let (cache, sources) = (workspace::cache(), workspace::root().join("dev/compat"));
+        let (cache, sources) = (workspace::cache(), workspace::root().join("dev/clients"));
         let libraries = cache.join("deb/usr/lib/x86_64-linux-gnu");
         let endpoint = &Endpoint::plain(server);
         let run = |program: &Path, source: Option<&str>| {
@@ -92,9 +92,7 @@ impl Library {
             C => {
                 let (mut cc, program) = (Command::new("cc"), folder.join("refused"));
                 cc.args(["-Wall", "-Werror", "-DTHREADED", "-o"]).arg(&program);
-                cc.arg(sources.join("clients/refused.c"))
-                    .arg("-I")
-                    .arg(cache.join("deb/usr/include"));
+                cc.arg(sources.join("c/refused.c")).arg("-I").arg(cache.join("deb/usr/include"));
                 run_quiet(cc.arg("-L").arg(&libraries).arg("-lzookeeper_mt"), DEADLINE)?;
                 run(&program, None)
             }

@@ -4,9 +4,9 @@ use std::io::{Read, Write};
 use std::iter;
 
 use anyhow::{Context, Result, ensure};
-use compat::bad_clients::raise_file_limit;
-use compat::client::{Session, create_body, encoded, watch_body};
-use compat::{Kind, Server, wait_until};
+use harness::bad_clients::raise_file_limit;
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::{Kind, Server, wait_until};
 use serde_json::json;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode};
 

@@ -4,11 +4,11 @@
 use std::io::Write;
 use std::net::TcpStream;
 
-use compat::bad_clients::raise_file_limit;
-use compat::client::{Session, create_body, encoded, watch_body};
-use compat::ensemble::Ensemble;
-use compat::standalone::{folder, settings, start};
-use compat::{Server, Settings, assert_soon, ours};
+use harness::bad_clients::raise_file_limit;
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::ensemble::Ensemble;
+use harness::standalone::{folder, settings, start};
+use harness::{Server, Settings, assert_soon, ours};
 use rustix::process::Signal;
 use tempfile::TempDir;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest, WriteRequest};
@@ -126,7 +126,7 @@ fn full_memory_rejects_creates_and_allows_deletes() {
 fn the_old_values_of_a_snapshot_cause_no_refusals() {
     let folder = folder();
     let settings = settings(&folder).line("rookeeper.memoryLimit=96m").line("snapCount=400");
-    let server = start(&compat::slow_disk::with_fsync_delay(settings, 5000));
+    let server = start(&harness::slow_disk::with_fsync_delay(settings, 5000));
     let (mut session, data, count) = (open(&server), vec![7; 112_000], 541);
     for number in 0..count {
         session.create(&format!("/{number}"), &data, CreateMode::Persistent).unwrap();
@@ -247,5 +247,5 @@ fn a_server_uses_no_huge_pages_unless_its_options_name_them() {
 #[test]
 fn a_job_keeps_the_usual_huge_pages() {
     let job = "rookeeper lock /a -- awk '/^THP_enabled/ { printf $2 }' /proc/self/status";
-    assert_eq!(compat::Workspace::new().stdout(job), proc_value("self/status", "THP_enabled"));
+    assert_eq!(harness::Workspace::new().stdout(job), proc_value("self/status", "THP_enabled"));
 }

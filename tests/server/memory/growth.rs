@@ -1,9 +1,9 @@
 //! Memory when the tree shrinks, is replaced, or loses many ephemerals at once.
 
-use compat::client::{Session, create_body, encoded};
-use compat::ensemble::Ensemble;
-use compat::standalone::{folder, settings, start};
-use compat::{Server, Settings, assert_soon, ours};
+use harness::client::{Session, create_body, encoded};
+use harness::ensemble::Ensemble;
+use harness::standalone::{folder, settings, start};
+use harness::{Server, Settings, assert_soon, ours};
 use procfs::process::Process;
 use wire::{CreateMode, DeleteRequest, OpCode, SetDataRequest};
 

@@ -5,8 +5,8 @@ use std::io::Write;
 use std::net::TcpStream;
 
 use anyhow::{Result, ensure};
-use compat::client::{Session, create_body, encoded, watch_body};
-use compat::{Kind, Runner, Server, wait_until};
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::{Kind, Runner, Server, wait_until};
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, Text};
 
 use crate::admin::support::{

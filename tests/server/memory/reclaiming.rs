@@ -1,8 +1,8 @@
 //! How a server gets out of low memory, and what it shows and refuses meanwhile (C-042).
 
 use anyhow::{Result, ensure};
-use compat::client::{Session, create_body, encoded};
-use compat::{Kind, Runner, Server, wait_until};
+use harness::client::{Session, create_body, encoded};
+use harness::{Kind, Runner, Server, wait_until};
 use wire::CreateMode::{Persistent, PersistentSequential};
 use wire::{DeleteRequest, ErrorCode, OpCode, SetDataRequest};
 

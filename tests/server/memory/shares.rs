@@ -4,10 +4,10 @@
 use std::thread;
 use std::time::Duration;
 
-use compat::client::{Session, encoded, watch_body};
-use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::standalone::{folder, settings, start};
-use compat::{Server, assert_soon};
+use harness::client::{Session, encoded, watch_body};
+use harness::slow_disk::{STALL_FILE, with_fsync_delay};
+use harness::standalone::{folder, settings, start};
+use harness::{Server, assert_soon};
 use tempfile::TempDir;
 use wire::{CreateMode, OpCode, SetDataRequest};
 

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{ChildProcess, Kind, Runner, ports, process, wait_until, workspace};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{ChildProcess, Kind, Runner, ports, process, wait_until, workspace};
 use serde_json::Value;
 use wire::CreateMode;
 

@@ -8,9 +8,9 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::Session;
-use compat::ensemble::Ensemble;
-use compat::{JAVA, Kind, Server, Settings, Workspace, ports, wait_until, workspace};
+use harness::client::Session;
+use harness::ensemble::Ensemble;
+use harness::{JAVA, Kind, Server, Settings, Workspace, ports, wait_until, workspace};
 use regex_lite::Regex;
 use serde_json::json;
 use tempfile::tempdir;

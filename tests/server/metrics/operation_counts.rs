@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, create_body, encoded, multi_body, watch_body};
-use compat::ensemble::Ensemble;
-use compat::{Kind, Release, Server, Settings, Status, wait_until};
+use harness::client::{Session, create_body, encoded, multi_body, watch_body};
+use harness::ensemble::Ensemble;
+use harness::{Kind, Release, Server, Settings, Status, wait_until};
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, OpCode, PathRequest, Perms,
     SetWatchesRequest,

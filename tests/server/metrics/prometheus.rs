@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
-use compat::client::Session;
-use compat::{JAVA, Kind, Server, wait_until};
+use harness::client::Session;
+use harness::{JAVA, Kind, Server, wait_until};
 use wire::CreateMode;
 
 use crate::admin::support::{

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id};
-use compat::{JAVA, Kind, Release, Settings, Status, wait_until};
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id};
+use harness::{JAVA, Kind, Release, Settings, Status, wait_until};
 use wire::CreateMode;
 
 use crate::admin::support::DEADLINE;

@@ -8,9 +8,9 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, create_body, encoded, watch_body};
-use compat::ensemble::Ensemble;
-use compat::{Kind, Server, ports, wait_until, workspace};
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::ensemble::Ensemble;
+use harness::{Kind, Server, ports, wait_until, workspace};
 use rustix::process::Signal;
 use server::metrics::OwnMetric;
 use wire::{AuthPacket, CreateMode, OpCode, ReplyHeader, RequestHeader};

@@ -1,7 +1,7 @@
 //! ACL faults: wrong reference counts, lost ACLs and leaked password hashes.
 
 use base::SessionId;
-use compat::fixtures::{Node, Snapshot, created, entry, log};
+use harness::fixtures::{Node, Snapshot, created, entry, log};
 use wire::{Acl, CreateMode, CreateTxn, ErrorCode, Perms, SetAclRequest, Txn, WriteRequest};
 
 use crate::known_faults::{Fixture, acl_of, create, digest, open, write};

@@ -4,8 +4,8 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use compat::client::{Session, create_body, encoded};
-use compat::standalone::{TIMEOUT, folder, settings, start};
+use harness::client::{Session, create_body, encoded};
+use harness::standalone::{TIMEOUT, folder, settings, start};
 use wire::{CreateMode, ErrorCode, OpCode, RequestHeader, SetDataRequest};
 
 /// The longest frame by default (`jute.maxbuffer`).

@@ -4,10 +4,10 @@
 use std::net::SocketAddr;
 
 use anyhow::Result;
-use compat::client::{
+use harness::client::{
     Connection, NEW_SESSION, Session, create_body, encoded, multi_body, reader, watch_body,
 };
-use compat::{Server, Settings, Workspace};
+use harness::{Server, Settings, Workspace};
 use wire::keeper::{FEATURE_FLAGS, SubtreeRequest};
 use wire::{CreateMode, ErrorCode, OpCode, Text};
 

@@ -1,8 +1,8 @@
 //! Ordering guarantees for a session's replies and watch events.
 
 use base::Zxid;
-use compat::client::{Frame, Session, encoded, event, reader, watch_body};
-use compat::standalone::{folder, settings, start};
+use harness::client::{Frame, Session, encoded, event, reader, watch_body};
+use harness::standalone::{folder, settings, start};
 use wire::{CreateMode, EventType, OpCode, SetDataRequest, Stat};
 
 fn set_body(path: &str, data: &[u8]) -> Vec<u8> {
@@ -97,7 +97,7 @@ fn writer_receives_its_own_event_before_its_reply() {
     let mut session = Session::open(server.addr(), 30_000).unwrap();
     session.exists("/n", true).unwrap();
     session.children("/", true).unwrap();
-    let body = compat::client::create_body("/n", None, CreateMode::Persistent);
+    let body = harness::client::create_body("/n", None, CreateMode::Persistent);
     session.queue(OpCode::Create, &body);
     session.connection.flush().unwrap();
     let frames: Vec<Frame> =

@@ -1,9 +1,9 @@
 //! Transactions that can be logged but not read back or applied.
 
 use base::SessionId;
-use compat::client::{create_body, encoded};
-use compat::fixtures::{self, created, entry, log};
-use compat::{Kind, Release, Server};
+use harness::client::{create_body, encoded};
+use harness::fixtures::{self, created, entry, log};
+use harness::{Kind, Release, Server};
 use wire::{
     Acl, CreateMode, CreateRequest, CreateTtlTxn, ErrorCode, Id, OpCode, Perms, SubTxn, Txn,
     WriteRequest,

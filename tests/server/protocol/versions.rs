@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use compat::client::{Session, reader};
-use compat::ensemble::Ensemble;
-use compat::fixtures::{Node, Snapshot};
-use compat::{JAVA, Kind, Release, Settings};
+use harness::client::{Session, reader};
+use harness::ensemble::Ensemble;
+use harness::fixtures::{Node, Snapshot};
+use harness::{JAVA, Kind, Release, Settings};
 use wire::{
     Acl, CheckVersionRequest, CreateMode, Perms, SetAclRequest, SetDataRequest, Stat,
     StatPersisted, WriteRequest,

@@ -1,6 +1,6 @@
 //! Watches that sent too many events, too few, or sent them to the wrong clients.
 
-use compat::client::{Session, encoded, event};
+use harness::client::{Session, encoded, event};
 use wire::{
     Acl, AddWatchMode, AddWatchRequest, CreateMode, EventType, OpCode, Perms, ReplyHeader,
     RequestHeader, SetWatchesRequest,

@@ -3,8 +3,8 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use compat::client::Session;
-use compat::workspace;
+use harness::client::Session;
+use harness::workspace;
 use wire::CreateMode;
 
 use crate::known_faults::{Fixture, open};

@@ -6,8 +6,8 @@ use std::thread;
 use std::time::Duration;
 
 use base::{SessionId, Zxid};
-use compat::client::{Connection, NEW_SESSION, Session, connect_request, create_body};
-use compat::{Server, assert_soon};
+use harness::client::{Connection, NEW_SESSION, Session, connect_request, create_body};
+use harness::{Server, assert_soon};
 use wire::{ConnectRequest, CreateMode, OpCode, PASSWORD_LEN};
 
 use crate::known_faults::{Fixture, open};
@@ -171,7 +171,7 @@ fn fault_27_1863_4537_replies_are_neither_lost_nor_out_of_order() {
         let mut session = Session::open(address, 30_000).unwrap();
         let node = format!("/n{number}");
         session.create(&node, b"", CreateMode::Persistent).unwrap();
-        let read = compat::client::watch_body(&node, false);
+        let read = harness::client::watch_body(&node, false);
         let mut asked = Vec::new();
         for round in 0..ROUNDS {
             let path = format!("{node}/{round}");

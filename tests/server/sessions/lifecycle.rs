@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use base::{SessionId, Zxid};
-use compat::client::{
+use harness::client::{
     Connection, NEW_SESSION, Session, connect_request, create_body, encoded, event, watch_body,
 };
-use compat::standalone::{folder, settings, start};
-use compat::{Server, Settings, assert_soon};
+use harness::standalone::{folder, settings, start};
+use harness::{Server, Settings, assert_soon};
 use rustix::process::Signal;
 use wire::{
     ConnectRequest, CreateMode, EventType, OpCode, PASSWORD_LEN, ReplyHeader, RequestHeader,

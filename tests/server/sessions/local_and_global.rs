@@ -6,9 +6,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
-use compat::client::{Session, create_body};
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::{Kind, Release, Settings, load, ours, retry};
+use harness::client::{Session, create_body};
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::{Kind, Release, Settings, load, ours, retry};
 use wire::{Acl, CreateMode, CreateRequest, OpCode, Perms, WriteRequest};
 
 /// Returns the root's children at `member` after a `sync`.

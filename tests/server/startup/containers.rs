@@ -7,10 +7,10 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
-use compat::client::Session;
-use compat::slow_disk::with_fsync_delay;
-use compat::standalone::{TIMEOUT, folder, settings, start};
-use compat::{Kind, Runner, Server, Settings, assert_soon, ports};
+use harness::client::Session;
+use harness::slow_disk::with_fsync_delay;
+use harness::standalone::{TIMEOUT, folder, settings, start};
+use harness::{Kind, Runner, Server, Settings, assert_soon, ports};
 use procfs::process::Process;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;

@@ -6,10 +6,10 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use compat::client::Session;
-use compat::dir_checksum::dir_checksum;
-use compat::standalone::{folder, settings, start};
-use compat::{Kind, Release, Server, Settings, StartFailure};
+use harness::client::Session;
+use harness::dir_checksum::dir_checksum;
+use harness::standalone::{folder, settings, start};
+use harness::{Kind, Release, Server, Settings, StartFailure};
 use wire::CreateMode;
 
 /// Asserts that the start fails with `code` and `words`, and leaves the data unchanged. The server

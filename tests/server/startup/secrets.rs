@@ -1,7 +1,7 @@
 //! Secrets must not be logged, and unimplemented services must not open ports.
 
-use compat::client::encoded;
-use compat::ports;
+use harness::client::encoded;
+use harness::ports;
 use wire::{Acl, AuthPacket, ErrorCode, Id, OpCode, Perms, ReplyHeader, RequestHeader};
 
 use crate::known_faults::{Fixture, create, digest, error_of, open, write};
@@ -67,9 +67,9 @@ fn an_address_cannot_be_claimed() {
 #[test]
 fn cve_2024_51504_no_port_is_open_but_the_clients() {
     let folder = tempfile::tempdir().unwrap();
-    let mut settings = compat::Settings::new(folder.path());
+    let mut settings = harness::Settings::new(folder.path());
     settings.lines.retain(|line| !line.starts_with("admin."));
     settings.lines.push(format!("secureClientPort={}", ports::free(1)));
-    let server = compat::Server::start(compat::Kind::rookeeper(), &settings).unwrap();
+    let server = harness::Server::start(harness::Kind::rookeeper(), &settings).unwrap();
     assert_eq!(ports::of_process(server.pid()), [server.addr().port()]);
 }

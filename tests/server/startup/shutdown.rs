@@ -1,9 +1,9 @@
 //! Shutdown on a signal, and the following restart.
 
-use compat::client::{Session, create_body};
-use compat::slow_disk::with_fsync_delay;
-use compat::standalone::{folder, settings, start};
-use compat::{Kind, Server, Settings, strace};
+use harness::client::{Session, create_body};
+use harness::slow_disk::with_fsync_delay;
+use harness::standalone::{folder, settings, start};
+use harness::{Kind, Server, Settings, strace};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode};
 
@@ -44,7 +44,7 @@ fn check_shutdown_on_signal(signal: Signal, code: i32) {
         session.last_zxid = frame.header.zxid;
         answered += 1;
     }
-    assert_eq!(server.wait(compat::standalone::TIMEOUT).unwrap().code(), Some(code));
+    assert_eq!(server.wait(harness::standalone::TIMEOUT).unwrap().code(), Some(code));
     let log = server.log();
     assert!(!log.contains("ERROR") && !log.contains("panicked"), "{log}");
 

@@ -7,10 +7,10 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use compat::client::{Session, create_body};
-use compat::slow_disk::{STALL_FILE, with_fsync_delay};
-use compat::standalone::{TIMEOUT, folder, settings, start};
-use compat::{Kind, Server, Settings, ports, strace};
+use harness::client::{Session, create_body};
+use harness::slow_disk::{STALL_FILE, with_fsync_delay};
+use harness::standalone::{TIMEOUT, folder, settings, start};
+use harness::{Kind, Server, Settings, ports, strace};
 use wire::{CreateMode, OpCode};
 
 const WATCHDOG_TIMEOUT: Duration = Duration::from_millis(400);

@@ -99,6 +99,6 @@ mod tests {
     fn the_default_members_have_the_binary_but_not_the_suites() {
         let filter = default_members().unwrap();
         assert!(filter.contains("(=rookeeper)") && filter.contains("(=rookeeper-sim)"), "{filter}");
-        assert!(!filter.contains("(=compat)") && !filter.contains("(=xtask)"), "{filter}");
+        assert!(!filter.contains("(=harness)") && !filter.contains("(=xtask)"), "{filter}");
     }
 }

@@ -12,7 +12,7 @@ use crate::workspace::{files, helm_charts, root};
 /// Runs shellcheck on the shell scripts of the packages, the image, the chart and the release build.
 pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
     let mut scripts: Vec<PathBuf> =
-        files(&["deploy", "dev/compat/packages", "dev/compat/src", "tests/security", "xtask"])?;
+        files(&["deploy", "dev/checks", "dev/harness", "tests/security", "xtask"])?;
     scripts.retain(|path| is_shell_script(path, &fs::read(root().join(path)).unwrap_or_default()));
     job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))
 }
@@ -29,8 +29,8 @@ fn is_shell_script(path: &Path, content: &[u8]) -> bool {
 /// Runs Ruff on the Python programs, except the two without type annotations.
 pub(super) fn python_programs(job: &mut Job) -> Result<()> {
     let options = ["check", "--no-cache", "--select=E,F,ANN", "--line-length=100"];
-    let untyped = "--extend-exclude=dev/compat/clients/client.py,dev/compat/kazoo/recipes.py";
-    job.check(program(&pins::RUFF)?.args(options).args([untyped, "dev/compat", "examples"]))
+    let untyped = "--extend-exclude=dev/clients/benchmark/client.py,dev/clients/kazoo/recipes.py";
+    job.check(program(&pins::RUFF)?.args(options).args([untyped, "dev/clients", "examples"]))
 }
 
 /// Runs actionlint, which passes each `run:` script to shellcheck.

@@ -191,7 +191,7 @@ mod tests {
             assert_eq!(repeat(step, &tests), [expected]);
         }
         assert_eq!(
-            repeat("suites", &[("compat", "x", false)]),
+            repeat("suites", &[("harness", "x", false)]),
             ["ROOKEEPER_CONDITIONS=tls ci --only suites --test x"]
         );
         assert_eq!(

@@ -122,8 +122,8 @@ pub(super) const STEPS: &[Step] = &[
             let config = ["--max-warnings=0", "--config", "crates/console/eslint.config.cjs"];
             job.check(web_tool("eslint").args(config).args([
                 "crates/console/web",
-                "dev/compat/console",
-                "dev/compat/node/refused.js",
+                "dev/clients/console",
+                "dev/clients/node/refused.js",
                 "xtask/site/site.js",
             ]))
         },
@@ -288,7 +288,7 @@ fn site(job: &mut Job) -> Result<()> {
     let site = crate::docs::build()?;
 
     let mut node = Command::new("node");
-    node.arg(root().join("dev/compat/console/manual.js")).arg(site);
+    node.arg(root().join("dev/clients/console/manual.js")).arg(site);
     node.env("NODE_PATH", cache().join("web/node_modules"));
     job.check(node.env("CHROMIUM_ROOT", cache().join("chromium")))
 }

@@ -11,7 +11,7 @@ use crate::workspace::BIN;
 
 /// The tests that start real processes, as a nextest filter.
 pub(super) const SUITE_TESTS: &str =
-    "package(=compat) | ((package(=rookeeper) | package(=xtask)) & kind(test))";
+    "package(=harness) | ((package(=rookeeper) | package(=xtask)) & kind(test))";
 
 /// The suites of the Java, Curator, kazoo, C, Node.js and Rust clients.
 const CLIENT_SUITES: &[&str] = &[

@@ -55,7 +55,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("image", &["platform", "config", "formats", "sasl", "storage", "tree", "zab", "base"]),
     ("devtools", &[]),
     ("scripts", &["tree", "wire", "base"]),
-    ("compat", &["devtools", "server", "storage", "recipes", "client", "tree", "wire", "base"]),
+    ("harness", &["devtools", "server", "storage", "recipes", "client", "tree", "wire", "base"]),
+    ("checks", &[]),
     ("fuzz", &[]),
     ("measure", &[]),
     (
@@ -72,7 +73,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
 /// The recipes use tokio's channels and the simulator its I/O traits. Neither uses its runtime.
 const CONFINED: &[(&str, &[&str])] = &[(
     "tokio",
-    &["platform", "server", "httpd", "client", "recipes", "ops", "cli", "console", "sim", "compat"],
+    &[
+        "platform", "server", "httpd", "client", "recipes", "ops", "cli", "console", "sim",
+        "harness",
+    ],
 )];
 
 /// A crate and its direct dependencies, without dev-dependencies. Workspace crates are named by
@@ -144,7 +148,7 @@ mod tests {
     fn forbidden_dependencies_are_reported() {
         assert!(check("server", &["node", "wire", "tokio", "bytes"]).is_empty());
         assert_eq!(check("zab", &["wire"]), ["zab must not depend on wire"]);
-        assert_eq!(check("server", &["compat"]), ["server must not depend on compat"]);
+        assert_eq!(check("server", &["harness"]), ["server must not depend on harness"]);
         assert_eq!(check("node", &["base", "tokio"]).len(), 1);
         assert_eq!(check("novelty", &[]).len(), 1);
     }

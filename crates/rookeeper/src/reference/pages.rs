@@ -10,9 +10,9 @@ use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
 use command::options::OptionSpec;
-use compat::configuration::document::replace;
-use compat::workspace::root;
 use config::table::{self, Key, Scope, Support};
+use harness::configuration::document::replace;
+use harness::workspace::root;
 use server::metrics::{
     Counter, CounterSet, GAUGES, OpCount, Operation, OwnMetric, Refusal, Summary, SummarySet,
 };

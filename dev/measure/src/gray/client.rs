@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Connection, Frame, NEW_SESSION, Session, connect_request};
+use harness::client::{Connection, Frame, NEW_SESSION, Session, connect_request};
 use wire::{ConnectRequest, OpCode, ReplyHeader, RequestHeader};
 
 use super::timeline::log;

@@ -6,11 +6,11 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::Result;
-use compat::Server;
-use compat::ensemble::{Ensemble, Id};
-use compat::network::Network;
-use compat::quorum_proxy::Link;
-use compat::slow_disk::{SLOW_FILE, STALL_FILE};
+use harness::Server;
+use harness::ensemble::{Ensemble, Id};
+use harness::network::Network;
+use harness::quorum_proxy::Link;
+use harness::slow_disk::{SLOW_FILE, STALL_FILE};
 use rustix::process::Signal;
 
 use super::load::write_bulk;

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use compat::client::{Session, encoded, watch_body};
+use harness::client::{Session, encoded, watch_body};
 use wire::{CreateMode, OpCode, SetDataRequest};
 
 use super::client::Client;

@@ -24,7 +24,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::workspace;
+use harness::workspace;
 
 pub use self::probes::NO_DNS;
 use self::scenario::Scenario;

@@ -5,8 +5,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, watch_body};
-use compat::{ChildProcess, class_path, java, javac};
+use harness::client::{Session, watch_body};
+use harness::{ChildProcess, class_path, java, javac};
 use wire::{CreateMode, ErrorCode, OpCode};
 
 use super::client::{Client, receive};

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
 use anyhow::{Context, Result, ensure};
-use compat::ensemble::Ensemble;
-use compat::network::Network;
-use compat::slow_disk::with_fsync_delay;
-use compat::{Server, Settings};
+use harness::ensemble::Ensemble;
+use harness::network::Network;
+use harness::slow_disk::with_fsync_delay;
+use harness::{Server, Settings};
 use serde::{Deserialize, Serialize};
 
 use super::faults::FaultInjector;

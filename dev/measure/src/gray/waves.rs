@@ -9,8 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use compat::network::Network;
-use compat::process;
+use harness::network::Network;
+use harness::process;
 
 use super::scenario::{Load, Scenario};
 use super::timeline::join;

@@ -5,11 +5,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, watch_body};
-use compat::delay_line::DelayLine;
-use compat::ensemble::Ensemble;
-use compat::network::Network;
-use compat::{ChildProcess, Server, class_path, java, javac};
+use harness::client::{Session, watch_body};
+use harness::delay_line::DelayLine;
+use harness::ensemble::Ensemble;
+use harness::network::Network;
+use harness::{ChildProcess, Server, class_path, java, javac};
 use wire::{CreateMode, OpCode};
 
 use super::Scale;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::harness::browser;
-use compat::{http, process};
+use harness::processes::browser;
+use harness::{http, process};
 use serde_json::{Value, json};
 
 use crate::record::Measurements;

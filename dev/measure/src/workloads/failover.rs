@@ -5,9 +5,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use compat::availability_probe::AvailabilityProbe;
-use compat::client::Session;
-use compat::ensemble::{Ensemble, Id};
+use harness::availability_probe::AvailabilityProbe;
+use harness::client::Session;
+use harness::ensemble::{Ensemble, Id};
 
 use crate::row::FailoverCause;
 

@@ -7,8 +7,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::harness::usage::Usage;
-use compat::{ForeignClient, Kind, workspace};
+use harness::processes::usage::Usage;
+use harness::{ForeignClient, Kind, workspace};
 
 use super::report::{figures, load_figures, load_with_cpu};
 use super::running::RunningServer;
@@ -182,7 +182,7 @@ impl<'a> Fixture<'a> {
 
     /// Starts the Curator client if the subject is Apache ZooKeeper.
     fn foreign_client(&self) -> Result<Option<ForeignClient>> {
-        let servers = compat::Endpoint::plain(self.address().to_string());
+        let servers = harness::Endpoint::plain(self.address().to_string());
         (self.subject == Subject::Java)
             .then(|| ForeignClient::on_curator(&servers, &self.folder))
             .transpose()

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use compat::Server;
+use harness::Server;
 use nix::time::clock_getcpuclockid;
 use nix::unistd::Pid;
 

@@ -5,8 +5,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::Runner;
-use compat::harness::usage::Usage;
+use harness::Runner;
+use harness::processes::usage::Usage;
 
 use super::Fixture;
 use super::running::RunningServer;

@@ -5,8 +5,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
-use compat::client::{Session, create_body, encoded, watch_body};
-use compat::four_letter_word;
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::four_letter_word;
 use wire::{CreateMode, OpCode, PathRequest, SetDataRequest, WriteRequest};
 
 use super::fixture::Fixture;

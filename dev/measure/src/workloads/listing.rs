@@ -1,7 +1,7 @@
 //! Compares the server's CPU time for listing a directory that changes and one that does not.
 
 use anyhow::{Context, Result, ensure};
-use compat::client::{Session, reader, watch_body};
+use harness::client::{Session, reader, watch_body};
 use wire::{CreateMode, OpCode};
 
 use super::Fixture;

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use compat::Server;
+use harness::Server;
 
 use super::report::{load_figures, number};
 use super::running::RunningServer;

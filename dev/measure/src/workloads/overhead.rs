@@ -10,7 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::{Runner, Server, http, ports, process};
+use harness::{Runner, Server, http, ports, process};
 
 use super::Scale;
 use super::console::OpenPages;

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use compat::workspace;
-use compat::{Kind, Release, Server, Settings};
+use harness::workspace;
+use harness::{Kind, Release, Server, Settings};
 
 use super::tool::Tool;
 use crate::row::TreeSpec;

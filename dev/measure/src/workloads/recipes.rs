@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use compat::{ForeignClient, Status};
+use harness::{ForeignClient, Status};
 use rookeeper_client::Client;
 use rookeeper_recipes::{
     InstanceChange, InstanceChanges, Instances, Mutex, ServiceInstance, Services, Sessions,

@@ -7,10 +7,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
-use compat::bad_clients::raise_file_limit;
-use compat::client::{NEW_SESSION, Session, connect_request, watch_body};
-use compat::harness::status::Status;
-use compat::harness::usage::Usage;
+use harness::bad_clients::raise_file_limit;
+use harness::client::{NEW_SESSION, Session, connect_request, watch_body};
+use harness::processes::status::Status;
+use harness::processes::usage::Usage;
 use tokio::net::TcpStream;
 use tokio::sync::{Barrier, Semaphore, SetOnce};
 use tokio::task::JoinSet;

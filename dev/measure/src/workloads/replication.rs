@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::harness::status::Status;
-use compat::harness::wait::wait_until;
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::processes::status::Status;
+use harness::processes::wait::wait_until;
 
 use super::Fixture;
 use super::report::figures;

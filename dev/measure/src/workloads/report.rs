@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::harness::usage::Usage;
+use harness::processes::usage::Usage;
 use serde_json::Value;
 
 use super::Scale;

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use anyhow::{Context, Result};
-use compat::Server;
-use compat::harness::usage::Usage;
+use harness::Server;
+use harness::processes::usage::Usage;
 
 use super::report::{figures, load_figures, number};
 use super::running::RunningServer;

@@ -7,11 +7,11 @@ use std::path::Path;
 use std::process::{Child, Stdio};
 
 use anyhow::{Context, Result, bail};
-use compat::ensemble::{Ensemble, Id, TIMEOUT};
-use compat::harness::usage::Usage;
-use compat::harness::wait::wait_until;
-use compat::slow_disk::with_fsync_delay;
-use compat::{Runner, Server, Settings, ports};
+use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::processes::usage::Usage;
+use harness::processes::wait::wait_until;
+use harness::slow_disk::with_fsync_delay;
+use harness::{Runner, Server, Settings, ports};
 
 use super::overhead;
 use super::secure_port::SecurePort;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::harness::usage::Usage;
+use harness::processes::usage::Usage;
 
 use super::Fixture;
 use super::report::figures;

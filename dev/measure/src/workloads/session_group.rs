@@ -10,8 +10,8 @@ use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::bad_clients::raise_file_limit;
-use compat::client::{NEW_SESSION, connect_request, encoded};
+use harness::bad_clients::raise_file_limit;
+use harness::client::{NEW_SESSION, connect_request, encoded};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpSocket;
 use tokio::sync::{Semaphore, watch};

@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::{bad_clients, process};
+use harness::{bad_clients, process};
 use serde_json::Value;
 
 use super::Fixture;

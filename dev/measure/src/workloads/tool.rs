@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::Runner;
+use harness::Runner;
 use serde_json::Value;
 
 use super::secure_port::SecurePort;

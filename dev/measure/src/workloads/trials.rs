@@ -5,13 +5,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::availability_probe::AvailabilityProbe;
-use compat::client::Session;
-use compat::curator_load::CuratorLoad;
-use compat::ensemble::{Ensemble, EnsembleBuilder};
-use compat::harness::usage::Usage;
-use compat::network::Network;
-use compat::{Runner, Server, Settings, process};
+use harness::availability_probe::AvailabilityProbe;
+use harness::client::Session;
+use harness::curator_load::CuratorLoad;
+use harness::ensemble::{Ensemble, EnsembleBuilder};
+use harness::network::Network;
+use harness::processes::usage::Usage;
+use harness::{Runner, Server, Settings, process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 

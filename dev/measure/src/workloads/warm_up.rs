@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use compat::process;
+use harness::process;
 
 use super::Scale;
 use super::tool::{RunLength, Tool};

@@ -7,8 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use compat::network::Network;
-use compat::{http, ports, process, wait_until, workspace};
+use harness::network::Network;
+use harness::{http, ports, process, wait_until, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 

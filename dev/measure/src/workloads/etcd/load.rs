@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::harness::usage::Usage;
+use harness::processes::usage::Usage;
 use tokio::task::JoinSet;
 
 use super::cluster::EtcdCluster;

@@ -5,9 +5,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use compat::Server;
-use compat::client::Session;
-use compat::quorum_proxy::QuorumProxy;
+use harness::Server;
+use harness::client::Session;
+use harness::quorum_proxy::QuorumProxy;
 
 use super::{DEADLINE, ROOT, beside, open};
 use crate::record::Measurements;

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, bail, ensure};
 use base::Prng;
-use compat::client::{Session, create_body, watch_body};
-use compat::harness::usage::Usage;
-use compat::{Runner, Server};
+use harness::client::{Session, create_body, watch_body};
+use harness::processes::usage::Usage;
+use harness::{Runner, Server};
 use wire::{CreateMode, DeleteRequest, Limits, OpCode, WriteRequest};
 
 use super::Fixture;

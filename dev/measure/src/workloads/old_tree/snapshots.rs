@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use compat::process;
+use harness::process;
 use wire::{CreateMode, ErrorCode};
 
 use super::{DEADLINE, ROOT, beside, open};

@@ -1,0 +1,36 @@
+//! Idle sessions that must outlive the whole run. The load closes its own sessions at random.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use harness::wait_until;
+use rookeeper_client::Client;
+use tokio::runtime::Runtime;
+
+const CLIENTS: usize = 9;
+
+/// Twice `syncLimit`, so that a session outlasts a paused leader without fast failover.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(20);
+
+pub struct IdleSessions {
+    clients: Vec<Client>,
+    runtime: Runtime,
+}
+
+impl IdleSessions {
+    pub fn open(servers: &str) -> Result<Self> {
+        let runtime = Runtime::new()?;
+        let open = async || Client::connect(servers).session_timeout(SESSION_TIMEOUT).await;
+        let clients = (0..CLIENTS).map(|_| runtime.block_on(open())).collect::<Result<_, _>>()?;
+        Ok(Self { clients, runtime })
+    }
+
+    /// Waits until each client gets a reply. A client never replaces an expired session.
+    pub fn assert_alive(&self) -> Result<()> {
+        self.clients.iter().try_for_each(|client| {
+            let is_served = || Ok(self.runtime.block_on(client.sync("/")).is_ok());
+            wait_until("an idle session is served", SESSION_TIMEOUT, is_served)
+                .with_context(|| format!("{:?}", client.status()))
+        })
+    }
+}
