@@ -39,7 +39,7 @@ pub fn copy_data(from: &Path, to: &Path) -> Result<()> {
 
 pub fn rookeeper(arguments: &[&str], server: &Server) -> Result<Output> {
     let config = server.settings().folder.join("zoo.cfg");
-    Ok(Runner::rookeeper().args(arguments).arg(config).output()?)
+    Runner::rookeeper().args(arguments).arg(config).output()
 }
 
 /// Member 3 has seen three more epochs than the data that members 1 and 2 get back.
