@@ -1,4 +1,4 @@
-//! `doctor` beside members that have the same quorum port (C-255).
+//! `doctor` beside members that have the same quorum port (C-239).
 
 use anyhow::{Result, ensure};
 use harness::ensemble::Ensemble;
