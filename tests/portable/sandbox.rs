@@ -48,6 +48,15 @@ impl Sandbox {
         let file = File::options().append(true).open(&output)?;
         let mut command = Command::new(binary());
         command.args(line.split(' ').map(|word| word.replace("BINARY", &binary())));
+
+        // Windows needs some of its variables, so only those that the product reads are removed.
+        for (name, _) in std::env::vars_os() {
+            let text = name.to_string_lossy();
+            if ["ROOKEEPER_", "ZOO", "JVMFLAGS", "JAVA_"].iter().any(|part| text.contains(part)) {
+                command.env_remove(&name);
+            }
+        }
+
         command.current_dir(&self.folder).env("ROOKEEPER_SERVER", &self.server);
         command.stdin(Stdio::piped()).stdout(file.try_clone()?).stderr(file);
         Ok(Running { child: command.spawn()?, output })
