@@ -55,3 +55,9 @@ macro_rules! family {
 }
 
 pub(crate) use family;
+
+/// Makes a command ignore the developer's variables, such as `ROOKEEPER_AUTH`.
+#[cfg(test)]
+pub(crate) fn without_variables(command: clap::Command) -> clap::Command {
+    command.mut_args(|argument| argument.env(None)).mut_subcommands(without_variables)
+}

@@ -167,7 +167,8 @@ mod tests {
             let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
             assert!(help.starts_with("Example") && help.contains(&name), "{name}: {help}");
             for example in help.lines().skip(1) {
-                let parsed = root().try_get_matches_from(example.split_whitespace());
+                let command = crate::common::without_variables(root());
+                let parsed = command.try_get_matches_from(example.split_whitespace());
                 assert!(parsed.is_ok(), "{example}: {parsed:?}");
             }
             for (option, variable) in [("server", "ROOKEEPER_SERVER"), ("auth", "ROOKEEPER_AUTH")] {

@@ -126,7 +126,7 @@ fn announces(option: &str, next: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
+    use clap::{CommandFactory, FromArgMatches, Parser};
 
     use super::*;
 
@@ -139,7 +139,9 @@ mod tests {
 
     fn read(line: &str) -> Result<Invocation, clap::Error> {
         let arguments = translate_shell_arguments(line.split(' ').map(OsString::from));
-        Line::try_parse_from(arguments).map(|line| line.invocation)
+        let command = crate::common::without_variables(Line::command());
+        Line::from_arg_matches(&command.try_get_matches_from(arguments)?)
+            .map(|line| line.invocation)
     }
 
     #[test]
