@@ -6,9 +6,11 @@ use anyhow::Result;
 
 use super::{SOURCES, files, text};
 
-/// The folders of test code, by name. `portable` cannot use the harness, which needs Linux.
+/// The folders of test code, by name.
 const CHECKED: &[&str] = &["dev", "tests"];
-const EXEMPT: &[&str] = &["portable", "fixtures"];
+
+/// `portable` cannot use the harness, which needs Linux, and a release's fixtures are never edited.
+const EXEMPT: &[&str] = &["tests/portable", "tests/release/fixtures"];
 
 /// What the argument of `Command::new` contains if it is the product, in lower case.
 const NAMES: &[&str] = &["binary", "rookeeper"];
@@ -24,17 +26,33 @@ pub(super) fn check() -> Result<Vec<String>> {
 }
 
 fn of_file(file: &Path, source: &str) -> Vec<String> {
-    let is_in = |folders: &[&str]| file.iter().any(|part| folders.iter().any(|it| part == *it));
-    if !is_in(CHECKED) || is_in(EXEMPT) {
+    let is_checked = file.iter().any(|part| CHECKED.iter().any(|folder| part == *folder));
+    if !is_checked || EXEMPT.iter().any(|folder| file.starts_with(folder)) {
         return Vec::new();
     }
 
     let starts = source.match_indices("Command::new(").filter(|(offset, call)| {
-        let program = source[offset + call.len()..].split(')').next().unwrap_or_default();
-        NAMES.iter().any(|name| program.to_lowercase().contains(name))
+        let program = first_argument(&source[offset + call.len()..]);
+
+        // A variable stands for the value of its last `let`.
+        let binding = format!("let {} = ", program.trim().trim_start_matches('&'));
+        let value = source[..*offset].rsplit_once(&binding).and_then(|it| it.1.split(';').next());
+
+        let text = value.unwrap_or(program).to_lowercase();
+        NAMES.iter().any(|name| text.contains(name))
     });
     let lines = starts.map(|(offset, _)| source[..offset].matches('\n').count() + 1);
     lines.map(|line| format!("{}:{line} starts the binary; use `Runner`", file.display())).collect()
+}
+
+/// The text up to the parenthesis that closes the call.
+fn first_argument(rest: &str) -> &str {
+    let mut depth = 0;
+    let end = rest.find(|character| {
+        depth += i32::from(character == '(') - i32::from(character == ')');
+        depth < 0
+    });
+    &rest[..end.unwrap_or(rest.len())]
 }
 
 #[cfg(test)]
@@ -52,6 +70,12 @@ mod tests {
             assert_eq!(count("tests/server/main.rs", &source), 1, "{source}");
             assert_eq!(count("dev/measure/src/main.rs", &source), 1, "{source}");
             assert_eq!(count("tests/portable/main.rs", &source), 0, "{source}");
+        }
+        for source in [
+            "let program = workspace::binary();\nCommand::new(&program)",
+            "Command::new(workspace::target().join(\"release/rookeeper\"))",
+        ] {
+            assert_eq!(count("tests/server/fixtures/start.rs", source), 1, "{source}");
         }
         assert_eq!(count("tests/server/main.rs", "Command::new(\"cp\").arg(binary())"), 0);
     }

@@ -196,7 +196,9 @@ impl Ensemble {
 
     /// Waits until all servers serve on the ports that they were started with, and own these.
     pub fn wait_until_ready(&mut self) -> Result<()> {
-        self.servers.values_mut().try_for_each(Server::wait_until_ready)
+        // The cause is often in the log of another server, which has exited.
+        let waited = self.servers.values_mut().try_for_each(Server::wait_until_ready);
+        waited.with_context(|| self.logs())
     }
 
     /// Waits until the servers serve. Fails at once if one has exited.
