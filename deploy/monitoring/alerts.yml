@@ -2,6 +2,9 @@
 #
 # They select the jobs whose name starts with "rookeeper", and expect one job per ensemble. Each
 # expression ends with its threshold.
+#
+# Releases up to 0.3.0 have no `rookeeper_finding`, so older rules watch some of the same faults. They
+# are silent while the member has the finding, so that one fault fires one alert.
 groups:
   - name: rookeeper
     rules:
@@ -18,6 +21,25 @@ groups:
           summary: "{{ $labels.job }} has no leader that Prometheus can reach."
           description: "The ensemble accepts no writes. Run `rookeeper status`, and start members until a quorum is up."
 
+      # `memory-low` fires RookeeperMemoryShort, which does not wait.
+      - alert: RookeeperFindingError
+        expr: rookeeper_finding{job=~"rookeeper.*", severity="error", id!="memory-low"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has a fault, or would fail at the next election, restart or write: {{ $labels.id }}."
+          description: "Restart no member yet. `rookeeper status` has the problem and the remedy."
+
+      - alert: RookeeperFindingNote
+        expr: rookeeper_finding{job=~"rookeeper.*", severity="note"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} needs attention: {{ $labels.id }}."
+          description: "`rookeeper status` has the problem and the remedy."
+
       - alert: RookeeperMemberDown
         expr: up{job=~"rookeeper.*"} == 0
         for: 1m
@@ -28,7 +50,11 @@ groups:
           description: "Check that the process runs, and read its log."
 
       - alert: RookeeperNotServing
-        expr: rookeeper_server_state{job=~"rookeeper.*", state=~"looking|read-only"} == 1
+        expr: |-
+          (
+            rookeeper_server_state{job=~"rookeeper.*", state=~"looking|read-only"}
+            unless on (job, instance) rookeeper_finding{id="kept-out"} == 1
+          ) == 1
         for: 1m
         labels:
           severity: warning
@@ -110,8 +136,11 @@ groups:
 
       - alert: RookeeperDiskLow
         expr: |-
-          rookeeper_disk_free_bytes{job=~"rookeeper.*"}
-            / clamp_max(rookeeper_disk_size_bytes{job=~"rookeeper.*"}, 100 * 2^30) < 0.1
+          (
+            rookeeper_disk_free_bytes{job=~"rookeeper.*"}
+              / clamp_max(rookeeper_disk_size_bytes{job=~"rookeeper.*"}, 100 * 2^30)
+            unless on (job, instance) rookeeper_finding{id=~"disk-low|disk-full"} == 1
+          ) < 0.1
         for: 1m
         labels:
           severity: warning
@@ -129,7 +158,11 @@ groups:
           description: "Writes that grow the tree are refused at 80%. `rookeeper_memory_bytes` shows the uses."
 
       - alert: RookeeperMemoryShort
-        expr: rookeeper_memory_short{job=~"rookeeper.*"} == 1
+        expr: |-
+          (
+            rookeeper_finding{job=~"rookeeper.*", id="memory-low"}
+            or on (job, instance) rookeeper_memory_short{job=~"rookeeper.*"}
+          ) == 1
         labels:
           severity: critical
         annotations:
@@ -155,7 +188,11 @@ groups:
           description: "The log names the session and the limit. Fix the client, or raise the limit."
 
       - alert: RookeeperLimitsFileInvalid
-        expr: rookeeper_limits_file_valid{job=~"rookeeper.*"} == 0
+        expr: |-
+          (
+            rookeeper_limits_file_valid{job=~"rookeeper.*"}
+            unless on (job, instance) rookeeper_finding{id="limits-file-invalid"} == 1
+          ) == 0
         for: 1m
         labels:
           severity: warning
@@ -190,9 +227,13 @@ groups:
 
       - alert: RookeeperCertificateExpires
         expr: |-
-          min by (job, instance) (
-            {__name__=~"rookeeper_(client_port|quorum)_cert_expiry_seconds", job=~"rookeeper.*"}
-          ) / 86400 < 14
+          (
+            min by (job, instance) (
+              {__name__=~"rookeeper_(client_port|quorum)_cert_expiry_seconds", job=~"rookeeper.*"}
+            ) / 86400
+            unless on (job, instance) rookeeper_finding{id=~"certificate-expire[sd]"} == 1
+          ) < 14
+        for: 1m
         labels:
           severity: warning
         annotations:

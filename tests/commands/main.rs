@@ -28,12 +28,14 @@ mod doctor {
     mod limits_file;
     mod missing_answers;
     mod remedy;
+    mod report;
     mod tls_and_sasl;
     mod verdict;
 }
 
 mod ensemble {
     mod certs;
+    mod findings;
     mod local_cluster;
     mod operators;
     mod session_logs;

@@ -20,7 +20,8 @@ fn the_highest_counter_leaves_equal_trees_under_either_leader() {
     .unwrap();
     assert_eq!(here.stdout("rookeeper create -s /q/a-"), "/q/a-2147483647\n");
     ensemble.assert_same_tree(&[1, 2]).unwrap();
-    let report = here.stdout(&format!("rookeeper doctor {}/zoo.cfg", ensemble.folder(2).display()));
+    let doctor = format!("rookeeper doctor {}/zoo.cfg", ensemble.folder(2).display());
+    let report = here.run(&doctor, 1).stdout;
     assert!(report.contains("the sequence counter of /q is 2147483647"), "{report}");
 
     ensemble[1].restart_as(Kind::rookeeper()).unwrap();

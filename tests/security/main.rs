@@ -32,7 +32,9 @@ mod sasl {
 mod tls {
     mod clients;
     mod differential;
+    mod findings;
     mod memory;
+    mod ok_to_stop;
     mod pointer_names;
     mod port_changes;
     pub mod quorum;

@@ -59,10 +59,11 @@ pub enum ConfigError {
     /// The configuration that this server has stored does not list it. The first words are
     /// ZooKeeper's.
     #[error(
-        "My id {id} not in the peer list of {}: this server was removed from the ensemble, or was \
-         restarted before it was added; to join, replace dynamicConfigFile in zoo.cfg with the \
-         current server lines and its own, start the server, and run `rookeeper cluster add`; if \
-         the members in that file find no leader, first make it their dynamicConfigFile",
+        "My id {id} not in the peer list of {}: this server has not been added to the ensemble, \
+         or was removed; once it has stopped, it cannot start like this; to join, replace \
+         dynamicConfigFile in zoo.cfg with the current server lines and its own, start the server, \
+         and run `rookeeper cluster add`; if the members in that file find no leader, first make it \
+         their dynamicConfigFile",
         path.display()
     )]
     NotAMember {
@@ -70,6 +71,8 @@ pub enum ConfigError {
         id: i64,
         /// The dynamic file.
         path: PathBuf,
+        /// How commands reach the server while it still runs.
+        running: Box<crate::Unlisted>,
     },
     /// A value is invalid.
     #[error("{origin}: {key}={value}: {wanted}")]

@@ -48,6 +48,7 @@ pub use jvm::options::read_options_file;
 pub use jvm::system::SystemProperties;
 pub use limits_place::LimitsPlace;
 pub use members::dynamic::{self, ConfigFiles};
+pub use members::role::Unlisted;
 pub use node::RequestThrottle;
 pub use notice::{Notice, Severity};
 pub use origin::Origin;

@@ -3,6 +3,7 @@
 //! - `connect_string`: separates the servers from the chroot.
 //! - `properties`, `number`, `server_line`: Java's properties and numbers, and `server.N` lines.
 //! - `srvr`, `member_report`: the mode of a running server, and the state that Rookeeper adds.
+//! - `finding`: what a check has found, with its id and its remedy.
 //! - `text`: the encodings in which editors save files.
 //! - `escape`, `secrets`: make text safe to show, without control characters or passwords.
 //! - `protection`: recognizes the keys that must not be ignored quietly.
@@ -13,6 +14,8 @@ extern crate alloc;
 
 pub mod connect_string;
 pub mod escape;
+#[cfg(feature = "member-report")]
+pub mod finding;
 #[cfg(feature = "member-report")]
 pub mod member_report;
 pub mod number;

@@ -3,18 +3,25 @@
 //! Released servers and users' scripts know these lines, so a key never changes.
 
 use alloc::borrow::ToOwned;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::fmt::{self, Display};
 
+use serde_json::{Value, json};
+
+use crate::finding::{self, Finding, Kind};
 use crate::srvr::{Mode, field, hex};
 
 /// A suffix of `srvr`. Each fills a part of a [`MemberReport`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
-    /// Why the server does not serve, or may refuse clients, and what it knows of its peers.
+    /// The server's findings, and what it knows of its peers.
     Cause,
+    /// Like `Cause`, but the server first repeats the checks that it otherwise makes at intervals.
+    /// A release that does not know this suffix takes it for that of `Cause`.
+    Recheck,
     /// What the trees and the voters of the members are compared by (C-143).
     Digest,
     /// How far back its files go (C-213).
@@ -31,6 +38,7 @@ impl Question {
     pub const fn request(self) -> &'static [u8] {
         match self {
             Question::Cause => b"srvrcause",
+            Question::Recheck => b"srvrcausenow",
             Question::Digest => b"srvrdigest",
             Question::History => b"srvrhistory",
             Question::Memory => b"srvrmemory",
@@ -45,21 +53,35 @@ impl Question {
     }
 }
 
+/// The lines in which releases up to 0.3.0 report and expect their findings, each with its kind.
+/// `Warning` also takes the errors of all other kinds, and `Note` the rest.
+const FINDING_LINES: [(&str, Kind); 6] = [
+    ("Cause", Kind::KeptOut),
+    ("Memory", Kind::MemoryLow),
+    ("Limit", Kind::ClientLimited),
+    ("Warning", Kind::LimitsFileInvalid),
+    ("Lost", Kind::WritesLost),
+    ("Note", Kind::DataSetAside),
+];
+
+/// The id, group and weight of each voter. A plain majority is one group with weights of 1.
+pub type WeightedVoters = Vec<(i64, i64, u32)>;
+
 /// The state of one server. A part is empty if it was not asked for, or does not apply.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
-    /// What keeps it from serving, with the remedy.
-    pub obstacle: Option<String>,
-    /// Set while it refuses writes for lack of memory.
-    pub low_memory: Option<String>,
-    /// The client limits that the asking address has exceeded.
-    pub exceeded_limits: Option<String>,
-    /// A fault that an operator must correct.
-    pub warning: Option<String>,
-    /// The writes that it is known to have given up.
-    pub lost: Option<String>,
-    /// What an operator should know, although the server is healthy.
-    pub note: Option<String>,
+    /// What its checks have found.
+    pub findings: Vec<Finding>,
+    /// False for a release up to 0.3.0, which checks neither its certificates nor its disk.
+    pub has_checks: bool,
+    /// Its id, if it is a member.
+    pub id: Option<i64>,
+    /// The voters of its committed configuration, and then those of a pending one.
+    pub quorums: Vec<WeightedVoters>,
+    /// The last transaction that it has fsynced.
+    pub durable_zxid: Option<u64>,
+    /// The voters that accepted its last new connections, each with the age of that probe.
+    pub reached_ms_ago: BTreeMap<i64, u64>,
     /// The leader that it follows.
     pub leader: Option<i64>,
     /// The followers that are in sync with it.
@@ -109,13 +131,19 @@ impl MemberReport {
         };
         let digest = field(reply, "Digest").and_then(|it| it.split_once(" at "));
 
+        let listed = field(reply, "Findings").and_then(parse_findings);
+        let of_line = |(key, kind)| Some(Finding::of_message(kind, field(reply, key)?));
+        let of_lines = || FINDING_LINES.into_iter().filter_map(of_line).collect();
+        let quorums = field(reply, "Quorums").and_then(|it| serde_json::from_str(it).ok());
+        let reached = field(reply, "Reached").and_then(|it| serde_json::from_str(it).ok());
+
         MemberReport {
-            obstacle: text("Cause"),
-            low_memory: text("Memory"),
-            exceeded_limits: text("Limit"),
-            warning: text("Warning"),
-            lost: text("Lost"),
-            note: text("Note"),
+            has_checks: listed.is_some(),
+            findings: listed.unwrap_or_else(of_lines),
+            id: number(reply, "Server id"),
+            quorums: quorums.unwrap_or_default(),
+            durable_zxid: field(reply, "Durable zxid").and_then(hex),
+            reached_ms_ago: reached.unwrap_or_default(),
             leader: number(reply, "Leader"),
             followers: ids("Followers").unwrap_or_default(),
             observers: ids("Observers").unwrap_or_default(),
@@ -129,6 +157,12 @@ impl MemberReport {
             resident_bytes: number(reply, "Resident bytes"),
             directories: field(reply, "Directories").and_then(Directories::parse),
         }
+    }
+
+    /// The first finding of this kind.
+    #[must_use]
+    pub fn find(&self, kind: Kind) -> Option<&Finding> {
+        self.findings.iter().find(|finding| finding.is(kind))
     }
 
     /// The role that the author of this report knows server `id` to have.
@@ -146,12 +180,18 @@ impl MemberReport {
 
 impl Display for MemberReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_line(f, "Cause", self.obstacle.as_ref())?;
-        write_line(f, "Memory", self.low_memory.as_ref())?;
-        write_line(f, "Limit", self.exceeded_limits.as_ref())?;
-        write_line(f, "Warning", self.warning.as_ref())?;
-        write_line(f, "Lost", self.lost.as_ref())?;
-        write_line(f, "Note", self.note.as_ref())?;
+        for (key, _) in FINDING_LINES {
+            let shown = self.findings.iter().filter(|finding| line_of(finding) == key);
+            write_line(f, key, finding::join(shown))?;
+        }
+        let listed = || Value::from_iter(self.findings.iter().map(Finding::to_json));
+        write_line(f, "Findings", self.has_checks.then(listed))?;
+
+        let reached = &self.reached_ms_ago;
+        write_line(f, "Server id", self.id)?;
+        write_line(f, "Quorums", (!self.quorums.is_empty()).then(|| json!(self.quorums)))?;
+        write_line(f, "Durable zxid", self.durable_zxid.map(|zxid| format!("{zxid:#x}")))?;
+        write_line(f, "Reached", (!reached.is_empty()).then(|| json!(reached)))?;
         write_line(f, "Leader", self.leader)?;
         write_line(f, "Followers", join_ids(&self.followers))?;
         write_line(f, "Observers", join_ids(&self.observers))?;
@@ -175,9 +215,19 @@ impl Directories {
         Some(Directories { data_dir, data_log_dir, port, is_member })
     }
 
-    fn to_json(&self) -> serde_json::Value {
-        serde_json::json!([self.data_dir, self.data_log_dir, self.port, self.is_member])
+    fn to_json(&self) -> Value {
+        json!([self.data_dir, self.data_log_dir, self.port, self.is_member])
     }
+}
+
+fn parse_findings(json: &str) -> Option<Vec<Finding>> {
+    serde_json::from_str::<Vec<Value>>(json).ok()?.iter().map(Finding::from_json).collect()
+}
+
+/// The one of [`FINDING_LINES`] that shows `finding`.
+fn line_of(finding: &Finding) -> &'static str {
+    let own = FINDING_LINES.iter().find(|(_, kind)| finding.is(*kind));
+    own.map_or(if finding.is_error() { "Warning" } else { "Note" }, |(key, _)| key)
 }
 
 fn write_line(f: &mut fmt::Formatter<'_>, key: &str, value: Option<impl Display>) -> fmt::Result {
@@ -206,5 +256,22 @@ mod tests {
         let report = MemberReport::parse(&format!("Mode: leader\n{lines}"));
         assert_eq!(report.digest, Some((7, 11)));
         assert_eq!(report.to_string(), lines);
+    }
+
+    #[test]
+    fn an_earlier_release_sees_a_new_finding_as_a_warning_or_a_note() {
+        let findings = [Kind::PeerTls, Kind::DiskLow].map(|it| Finding::new(it, "a\nb", "c"));
+        let report = MemberReport {
+            has_checks: true,
+            findings: findings.into(),
+            quorums: [[(1, 0, 1)].into()].into(),
+            reached_ms_ago: [(2, 40)].into(),
+            ..MemberReport::default()
+        };
+
+        let reply = report.to_string();
+
+        assert!(reply.starts_with("Warning: a\\nb; c\nNote: a\\nb; c\n"), "{reply}");
+        assert_eq!(MemberReport::parse(&reply), report);
     }
 }

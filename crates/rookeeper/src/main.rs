@@ -162,7 +162,10 @@ fn check_operator(command: &Command, matches: &ArgMatches) -> CommandResult {
         // A benchmark measures the port that clients use.
         Command::Bench(_) => Ok(()),
         // The health of the other members matters most while this one is down.
-        Command::Operations(cli::ensemble::Command::Status(_)) => Ok(()),
+        Command::Operations(
+            cli::ensemble::Command::Status(_)
+            | cli::ensemble::Command::Cluster(cli::ensemble::Cluster::OkToStop(_)),
+        ) => Ok(()),
         // Other codes could be taken for those of the job.
         Command::Recipes(_) => {
             member.check_access().map_err(|it| it.with_exit_code(CommandError::UNAVAILABLE))

@@ -12,6 +12,7 @@
 //! - `quorum/`: the ports and links between members. Calls to a KDC have their own thread.
 //! - `admin/`: one status model, rendered as four-letter words, admin JSON, Prometheus metrics and
 //!   the series of the JMX exporter.
+//! - `health/`: the checks whose findings the server, `status` and `doctor` show.
 //! - `driver/`: the combining lock and its queues.
 //! - `http/`: the ports for `httpd`, which are served on a thread of their own.
 //! - `audit/`: the audit log and its thread.
@@ -30,6 +31,8 @@ mod disk;
 mod quorum;
 
 mod admin;
+
+mod health;
 
 mod driver;
 mod http;
@@ -51,6 +54,9 @@ pub use audit::AUDIT_TARGET;
 pub use config;
 pub use driver::BARE_STATE_TARGET;
 pub use engine::set_ensemble_id;
+pub use health::certificates::{
+    check_all as check_certificates, check_dialing_usage, find_own_refusal,
+};
 pub use lifecycle::doctor::{DoctorReport, EarlierServer};
 pub use lifecycle::running_members::find_running_members;
 pub use lifecycle::signals::Signals;

@@ -36,7 +36,7 @@ impl Layout {
     }
 
     /// The distinct directories.
-    pub(crate) fn dirs(&self) -> impl Iterator<Item = &Path> {
+    pub fn dirs(&self) -> impl Iterator<Item = &Path> {
         let logs = (self.log_dir != self.snap_dir).then_some(self.log_dir.as_path());
         std::iter::once(self.snap_dir.as_path()).chain(logs)
     }
@@ -133,6 +133,14 @@ fn swapped_error(dir: &Path, name: &str, what: &str) -> Error {
     }
 }
 
+/// The remedy for a `dataDir` or `dataLogDir` that is missing, and that the server may not create.
+pub const CREATE_DIRECTORY: &str =
+    "mount its disk or correct the path; if it is new, create it and give it to the server's user";
+
+fn is_missing(path: &Path) -> bool {
+    matches!(path.try_exists(), Ok(false))
+}
+
 fn unusable_error(action: &'static str, dir: &Path, source: io::Error) -> Error {
     let (what, remedy) = match source.kind() {
         io::ErrorKind::NotFound => (
@@ -143,6 +151,9 @@ fn unusable_error(action: &'static str, dir: &Path, source: io::Error) -> Error 
             "this path or a parent is not a directory",
             "move the file away, or name another dataDir",
         ),
+        io::ErrorKind::PermissionDenied if dir.parent().is_some_and(is_missing) => {
+            ("it is missing, and cannot be created: permission denied", CREATE_DIRECTORY)
+        }
         _ => return Error::io(action, dir)(source),
     };
     Error::Directory { path: dir.to_owned(), what: what.to_owned(), remedy }

@@ -76,7 +76,7 @@ pub use file_name::{
 };
 pub use finding::{Case, Finding, Verdict};
 pub use history::{HistoryFiles, LogStop, VisitEntry, history_start};
-pub use layout::Layout;
+pub use layout::{CREATE_DIRECTORY, Layout};
 pub use log::{
     LogCursor, LogEnd, LogEntryBytes, LogOptions, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
     frame_entry, truncate_log,

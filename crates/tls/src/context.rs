@@ -96,6 +96,11 @@ impl Context {
         self.keys.reload().chain(self.trust.reload()).collect()
     }
 
+    /// The errors of the stores whose last reload has failed. [`Context::load`] would fail too.
+    pub fn reload_failures(&self) -> Vec<Error> {
+        self.keys.failures().chain(self.trust.failures()).collect()
+    }
+
     /// The chain of each usable key that this endpoint has for `side`, leaf first.
     pub fn key_chains(&self, side: Side) -> Vec<Vec<CertificateInfo>> {
         self.keys.current(side).iter().map(|identity| identity.chain.clone()).collect()

@@ -37,7 +37,16 @@ impl<T: Default> Stores<T> {
 
     /// Returns an outcome for each store that has changed.
     pub(crate) fn reload(&self) -> impl Iterator<Item = Result<PathBuf, Error>> {
-        [&self.server].into_iter().chain(&self.client).filter_map(Reloadable::reload)
+        self.all().filter_map(Reloadable::reload)
+    }
+
+    /// Why the files that were read last are not in use.
+    pub(crate) fn failures(&self) -> impl Iterator<Item = Error> {
+        self.all().filter_map(|store| lock(&store.failure).clone())
+    }
+
+    fn all(&self) -> impl Iterator<Item = &Reloadable<T>> {
+        [&self.server].into_iter().chain(&self.client)
     }
 }
 
@@ -48,6 +57,8 @@ struct Reloadable<T> {
     current: Mutex<Arc<T>>,
     /// A hash of what the last attempt read, or why it could not read.
     last_read: Mutex<Result<Vec<u8>, Error>>,
+    /// Why the last attempt has failed, if it has.
+    failure: Mutex<Option<Error>>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -57,7 +68,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl<T: Default> Reloadable<T> {
     fn load(file: Option<StoreFile>, parse: Parse<T>) -> Result<Self, Error> {
         let last_read = Mutex::new(Ok(Vec::new()));
-        let store = Self { file, parse, current: Mutex::default(), last_read };
+        let store =
+            Self { file, parse, current: Mutex::default(), last_read, failure: Mutex::default() };
         store.reload().transpose()?;
         Ok(store)
     }
@@ -77,7 +89,7 @@ impl<T: Default> Reloadable<T> {
         }
         *last_read = hash;
 
-        Some(read.and_then(|(bytes, password)| {
+        let outcome = read.and_then(|(bytes, password)| {
             let parsed = (self.parse)(&bytes, &password).or_else(|problem| {
                 // The exact text comes first, because a store may have been made with it.
                 let bare = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
@@ -90,7 +102,10 @@ impl<T: Default> Reloadable<T> {
             let parsed = parsed.map_err(|problem| error(file, "location", &file.path, problem))?;
             *lock(&self.current) = Arc::new(parsed);
             Ok(file.path.clone())
-        }))
+        });
+
+        *lock(&self.failure) = outcome.as_ref().err().cloned();
+        Some(outcome)
     }
 }
 

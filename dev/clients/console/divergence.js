@@ -6,6 +6,7 @@ const { commandLine, runScenarios } = require("./harness.js");
 
 const digests = ["0xa", "0xa", "0xa"];
 let answersCause = true;
+let findings = [];
 
 /** Answers `srvr`, its suffixes and `conf` as a member does. @param {number} index @param {number[]} ports */
 function startMember(index, ports) {
@@ -16,7 +17,7 @@ function startMember(index, ports) {
       const lines = ports.map((port, n) => `server.${n + 1}=127.0.0.1:${n + 1}:${n + 4};127.0.0.1:${port}\n`);
       const replies = {
         srvr,
-        srvrcause: answersCause ? srvr : "",
+        srvrcause: answersCause ? `${srvr}Findings: ${JSON.stringify(index === 0 ? findings : [])}\n` : "",
         srvrdigest: `${srvr}Digest: ${digests[index]} at 0x7\nDigest mismatches: 0\n`,
         conf: `serverId=${index + 1}\n${lines.join("")}`,
       };
@@ -27,12 +28,20 @@ function startMember(index, ports) {
 }
 
 const scenarios = {
-  async "a member with another tree is reported"({ tab }) {
+  async "findings and a member with another tree are reported"({ tab }) {
     await tab.go("/cluster");
     await tab.see(".summary", /healthy.*3 of 3/);
+
+    findings = [{ id: "counter-high", severity: "note", problem: "<b>high</b>", remedy: "replace it" }];
+    await tab.see(".notice.warn", "Server 1: <b>high</b>; replace it [counter-high]");
+    findings = [{ id: "disk-full", severity: "error", problem: "full", remedy: "" }];
+    await tab.see(".notice.bad", "Server 1: full [disk-full]");
+    findings = [];
+    await tab.see(".summary", /healthy.*3 of 3/);
+
     answersCause = false;
     await tab.see(".summary", /degraded.*3 of 3/);
-    await tab.see(".notice.warn", /Not checked: Server 1: whether it refuses writes/);
+    await tab.see(".notice.warn", /Not checked: Server 1: its findings/);
     answersCause = true;
     digests[0] = "0xb";
     await tab.see(".summary", /diverged.*3 of 3/);

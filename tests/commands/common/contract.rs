@@ -40,7 +40,7 @@ const ROWS: &[Row] = &[
     ("limits", ("--config zoo.cfg", ""), ("remove none --config zoo.cfg", 1, "")),
     ("4lw", ("srvr", "Zookeeper version: "), ("srvr --server $CLOSED", 125, "")),
     ("certs", ("--client app", "# Client app"), ("--client app", 1, "")),
-    ("doctor", ("zoo.cfg", "configuration\n  standalone\n"), ("none.cfg", 2, "")),
+    ("doctor", ("zoo.cfg", "Rookeeper would start"), ("none.cfg", 2, "")),
     ("backup", ("--config zoo.cfg a.tar", ""), ("--config zoo.cfg a.tar", 1, "")),
     ("restore", ("--data-dir restored a.tar", ""), ("--check a.json", 1, "")),
     ("history", ("/a/b --at 0x3 --archive a.tar", "one"), ("/a --archive none", 1, "")),

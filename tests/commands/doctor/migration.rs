@@ -25,6 +25,11 @@ fn the_doctor_refuses_a_read_only_data_directory() -> Result<()> {
 }
 
 #[test]
+fn the_doctor_advises_no_write_access_to_the_parent_of_a_missing_directory() -> Result<()> {
+    check_doctor_refuses("dataDir=/var/lib/missing/data\n", "create it and give it to the server's")
+}
+
+#[test]
 fn the_doctor_knows_that_a_damaged_member_resyncs() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (data, config) = (folder.path().join("version-2"), folder.path().join("zoo.cfg"));

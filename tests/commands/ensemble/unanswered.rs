@@ -117,7 +117,11 @@ fn cluster_list_calls_no_unasked_member_down() {
     Fixture::new("*").drop_each_query(
         "cluster list --timeout 3",
         "3 of 3 voters up",
-        |_, code, output| code == 125 || output.contains("not checked") && !output.contains("down"),
+        |(_, word), code, output| {
+            // A member's session proves more than its id and its findings would.
+            let is_spare = word == "conf" || word == "srvrcause";
+            code == 125 || (is_spare || output.contains("not checked")) && !output.contains("down")
+        },
     );
 }
 
@@ -140,7 +144,7 @@ fn a_wrong_guess_of_the_ports_is_no_verdict() {
     assert!(code == 1 && !status.contains(" down ") && status.contains("2 not fully"), "{status}");
     let (code, report) = fixture.run("doctor zoo.cfg");
     assert!(code == 0 && !report.contains("quorum: 1 of 3"), "{report}");
-    assert!(report.lines().last().unwrap().contains("tree of server 3"), "{report}");
+    assert!(report.contains("  ? the release, state and tree of server 3"), "{report}");
 }
 
 #[test]
@@ -176,7 +180,16 @@ fn the_local_member_names_its_peers_behind_tls() {
         assert!(status.contains(" leader ") && status.contains("--trust-store"), "{status}");
         assert!(!status.contains(" down "), "{status}");
 
+        // A follower cannot tell whether the other follower is in sync.
+        let exit_code = if member["role"] == "leader" { 3 } else { 125 };
+        workspace.run(&run(id, &format!("cluster ok-to-stop {id}")), exit_code);
+
         let report = workspace.stdout(&run(id, "doctor"));
         assert!(!report.contains("upgrade") && report.contains("serves only TLS"), "{report}");
     }
+
+    // The other two may well be a quorum.
+    let script = run(1, "status");
+    ensemble[1].terminate().unwrap();
+    workspace.run(&script, 1).expect_stdout("degraded: 0 of 3 serving, 2 not fully checked");
 }

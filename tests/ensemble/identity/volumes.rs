@@ -84,7 +84,7 @@ fn a_member_that_was_founded_again_stays_out() -> Result<()> {
     wait_until("doctor fails with the remedy", TIMEOUT, || {
         let doctor = rookeeper(&["doctor"], &ensemble[1])?;
         Ok(!doctor.status.success()
-            && String::from_utf8(doctor.stdout)?.contains("or lacks the id; if"))
+            && String::from_utf8(doctor.stdout)?.contains("or lacks the id [kept-out]\n      if"))
     })?;
     ensemble[1].terminate()?;
     ensure!(history_files(&ensemble[1])? == before, "member 1 has changed its files");

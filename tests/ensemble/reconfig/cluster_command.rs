@@ -269,8 +269,8 @@ fn members_without_client_addresses_are_found_and_disabled_reconfig_is_explained
     ensemble.wait_until_serving(&[1, 2, 3])?;
     let operator = Operator::new(ensemble.addrs(&[1]));
     assert_eq!(operator.states()?, "follower follower follower");
-    operator.expect("list", 0, "and not checked: its client port is a guess")?;
-    operator.expect("list", 0, "add the member's client address to --server")?;
+    operator.expect("list", 0, "and not checked: 127.0.0.1:")?;
+    operator.expect("list", 0, "this port is a guess; if it serves only TLS")?;
 
     let listed = Operator::new(ensemble.addrs(&[1, 3])).run_with("cluster list", 0, |_| {})?;
     assert!(listed.contains("3 of 3 voters up") && !listed.contains("not checked"), "{listed}");

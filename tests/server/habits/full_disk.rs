@@ -6,7 +6,7 @@ use std::thread;
 use anyhow::{Result, ensure};
 use harness::client::Session;
 use harness::small_disk::SmallDisk;
-use harness::{Kind, Server, wait_until};
+use harness::{Kind, Runner, Server, wait_until};
 
 use crate::habits::support::{TIMEOUT, Written, files, settings};
 
@@ -60,8 +60,33 @@ fn server_warns_before_the_disk_is_full() -> Result<()> {
     disk.fill(1 << 20)?;
     wait_until("the server warns", TIMEOUT, || Ok(is_warned()))?;
     Written::default().add(server.addr(), 5, 10)?;
+    server.run(["status"]).expect_exit(1).expect_stdout("[disk-full]");
+
     disk.free_space()?;
-    server.wait_for_log("disk space recovered")
+    server.wait_for_log("finding resolved finding=disk-full")?;
+    server.run(["status"]).expect_exit(0);
+    Ok(())
+}
+
+#[test]
+fn doctor_knows_that_a_start_on_a_full_disk_fails() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let disk = SmallDisk::mount(&folder.path().join("small"), 20)?;
+    let mut server =
+        Server::start(Kind::rookeeper(), &settings(folder.path()).data_dir(disk.path()))?;
+    Written::default().add(server.addr(), 5, 10)?;
+    server.terminate()?;
+    let doctor = || Runner::rookeeper().arg("doctor").arg(folder.path().join("zoo.cfg")).run();
+
+    disk.fill(0)?;
+    doctor().expect_exit(3).expect_stdout("would not start");
+    server.restart()?;
+    ensure!(Session::open(server.addr(), 30_000).is_err(), "{}", server.log());
+    ensure!(server.wait(TIMEOUT)?.code() == Some(10), "{}", server.log());
+
+    disk.fill(512 << 10)?;
+    doctor().expect_exit(1).expect_stdout("[disk-full]");
+    server.restart()
 }
 
 /// C-213

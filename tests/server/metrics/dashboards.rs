@@ -87,8 +87,9 @@ impl Prometheus {
                 let name = rule["name"].as_str().context("a name")?.trim_start_matches("Rookeeper");
                 ensure!(rule["health"] != "err", "{rule}");
                 ensure!(!rule["alerts"].to_string().contains("error expanding"), "{rule}");
-                let is_host =
-                    name.starts_with("Slow") || ["FrequentElections", "DiskLow"].contains(&name);
+                let is_host = name.starts_with("Slow")
+                    || ["FrequentElections", "DiskLow"].contains(&name)
+                    || items(&rule["alerts"]).all(|alert| alert["labels"]["id"] == "disk-low");
                 firing.extend((rule["state"] == "firing" && !is_host).then(|| name.to_owned()));
             }
             Ok(firing.iter().eq(expected))

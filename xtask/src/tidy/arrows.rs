@@ -41,7 +41,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("bench", &["tls", "sasl", "base"]),
     (
         "ops",
-        &["platform", "formats", "command", "inspect", "storage", "tree", "wire", "client", "base"],
+        &[
+            "platform", "formats", "command", "inspect", "storage", "tree", "wire", "zab",
+            "client", "base",
+        ],
     ),
     (
         "cli",

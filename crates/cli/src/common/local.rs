@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use clap::ArgMatches;
 use command::{CommandError, CommandResult, eprint_line};
-use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv};
+use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv, Unlisted};
 use formats::connect_string::split_chroot;
 use formats::member_report::{Directories, Question};
 use ops::LocalMember;
 use rookeeper_client::{Client, Server};
-use storage::DirectoryOptions;
+use storage::{DataDirectory, DirectoryOptions};
 
 use crate::common::connection::{ConnectionOptions, TIMEOUT, jvm_variable};
 use crate::common::runtime;
@@ -39,11 +39,23 @@ pub struct MemberConfig {
 impl MemberConfig {
     pub(crate) fn read(file: PathBuf) -> Result<MemberConfig, String> {
         let line = CommandLine::read(&[], jvm_variable).map_err(|error| error.to_string())?;
-        let config = read_member_config(&file, &line).map_err(|error| {
-            let text = error.to_string();
-            let is_denied = text.contains("Permission denied");
-            if is_denied { text + "; use the server's user or root" } else { text }
-        })?;
+        let config = match read_member_config(&file, &line) {
+            Ok(config) => config,
+            Err(ConfigError::NotAMember { id, running, .. })
+                if DataDirectory::is_in_use(&running.dirs) =>
+            {
+                return Ok(MemberConfig::of_unlisted(file, id, *running));
+            }
+            Err(error) => {
+                let text = error.to_string();
+                let is_denied = text.contains("Permission denied");
+                return Err(if is_denied {
+                    text + "; use the server's user or root"
+                } else {
+                    text
+                });
+            }
+        };
 
         let ensemble = config.ensemble.as_ref();
         Ok(MemberConfig {
@@ -53,6 +65,14 @@ impl MemberConfig {
             plain_address: listen_address(&config, false),
             tls_address: listen_address(&config, true),
         })
+    }
+
+    /// A server that follows without a vote. Its address is only a name for its local socket.
+    fn of_unlisted(file: PathBuf, id: i64, unlisted: Unlisted) -> MemberConfig {
+        let Unlisted { dirs, members, client_port } = unlisted;
+        let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), client_port.unwrap_or(0));
+        let membership = Some((id, members));
+        MemberConfig { file, dirs, membership, plain_address: address, tls_address: address }
     }
 
     /// The value of `--config` in a client command, if it has one.
@@ -119,7 +139,10 @@ pub(crate) fn is_listening(address: SocketAddr) -> bool {
         .is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
 }
 
-fn listen_address(config: &ServerConfig, has_tls: bool) -> SocketAddr {
+/// The address on this machine of the server's secure port, or else of its plain one if it has
+/// that.
+#[must_use]
+pub fn listen_address(config: &ServerConfig, has_tls: bool) -> SocketAddr {
     let listen = &config.listen;
     let (ip, port) = match listen.secure {
         Some(secure) if has_tls || !listen.has_plain_port => (secure.ip, secure.port),

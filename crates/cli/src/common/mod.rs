@@ -10,6 +10,7 @@ pub mod connection;
 pub(crate) mod dump;
 pub(crate) mod input;
 pub mod local;
+pub(crate) mod members;
 pub(crate) mod output;
 pub mod owner;
 pub mod runtime;

@@ -134,7 +134,9 @@ fn create(arguments: &Arguments) -> Result<(), String> {
 /// Creates the marker with `request`, and then all files in order. After an error it leaves none.
 fn write_all(dir: &Path, files: &[PemFile], request: &str) -> Result<(), String> {
     if let Some(file) = files.iter().find(|file| file.path.symlink_metadata().is_ok()) {
-        return Err(about(&file.path, "the file exists"));
+        let problem =
+            "the file exists; to renew it, move it away and name only that member or client";
+        return Err(about(&file.path, problem));
     }
 
     create_dirs(dir, 0o755).map_err(|it| about(dir, it))?;

@@ -8,7 +8,7 @@ mod read_members;
 mod sessions;
 mod status;
 
-pub use cluster::allow_local_reconfig;
+pub use cluster::{Cluster, allow_local_reconfig};
 
 crate::common::family! {
     Status(status::Status),

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use command::{Color, CommandResult, write_output};
 use formats::escape::escape_field;
+use formats::finding::Kind;
 use ops::members::{Probe, Row, assess};
 use serde_json::json;
 
+use crate::common::members::find_members;
 use crate::common::output::{CommandOutput, align_columns};
 use crate::common::runtime::run_client;
 use crate::common::session::Options;
@@ -47,8 +49,8 @@ const CHART_REMEDIES: [(&[&str], &str); 6] = [
 ///
 /// One address is enough, because the other members are read from the ensemble's configuration.
 /// The exit code is 0 if every member serves, 1 if there is a quorum but a member does not
-/// serve, has another tree or could not be checked, 3 if no member serves, and 125 if no server
-/// responds.
+/// serve, has another tree, would fail at the next election, restart or write, or could not be
+/// checked, 3 if no member serves, and 125 if no server responds.
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |arg| arg.help("Seconds to wait for each server [default: 3]")))]
 #[command(after_help = "Example:\n  rookeeper status --server zoo1:2181")]
@@ -63,25 +65,9 @@ impl Status {
     }
 
     async fn execute(self) -> CommandResult<u8> {
-        let connection = &self.options.connection;
-        let mut inspector = connection.inspector(TIMEOUT);
+        let (inspector, members) = find_members(&self.options.connection, TIMEOUT).await?;
 
-        // The health needs no operator, so the client port can stand in for the local socket.
-        if let Some(local) = &inspector.settings.local
-            && local.connect().await.is_err()
-        {
-            inspector.settings.local = None;
-        }
-
-        // A member that does not serve names no others, but its configuration does.
-        let servers = connection.servers()?;
-        let mut members = inspector.discover(servers.clone()).await;
-        let membership = connection.member.as_ref().and_then(|it| it.membership.as_ref());
-        if let Some((id, list)) = membership.filter(|_| !members.is_complete) {
-            members = inspector.locate_listed(list, *id, &servers[0]).await;
-        }
-
-        let mut rows = inspector.survey(&members).await;
+        let mut rows = inspector.survey_anew(&members).await;
         inspector.find_divergences(&rows, Probe::UnlessEqual).await.mark(&mut rows);
         inspector.find_history_starts(&mut rows).await;
         let (health, exit_code) = assess(&rows, members.is_complete);
@@ -158,7 +144,7 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     for (number, line) in align_columns(&lines).into_iter().enumerate() {
         let row = number.checked_sub(1).map(|index| &rows[index]);
         let has_failed =
-            row.is_some_and(|row| !row.srvr.mode.is_serving() || row.divergence.is_some());
+            row.is_some_and(|row| !row.srvr.mode.is_serving() || row.has(Kind::TreeDiffers));
         text += &if has_failed { paint(Color::Red, &line) } else { line };
         text += "\n";
     }

@@ -1,10 +1,12 @@
 //! Finds this server among the members, by its `myid`.
 
 use node::zab::Membership;
+use storage::DirectoryOptions;
 
 use super::dynamic::{ConfigFiles, read_committed, read_pending};
 use super::{Member, is_ensemble, members, myid::read_myid, quorum_config};
 use crate::settings::Settings;
+use crate::topics::connections::CLIENT_PORT;
 use crate::topics::membership::{DYNAMIC_FILE, MULTI_ADDRESS, PEER_TYPE};
 use crate::{ConfigError, Dirs, Ensemble, HostEnv, QuorumSasl};
 
@@ -13,6 +15,17 @@ const MYID: &str =
 const WILDCARD: &str = "with reconfigEnabled, one server's lines become those of all, and the \
     others cannot connect to this address; write this server's name, and set \
     quorumListenOnAllIPs=true";
+
+/// What is known of a server that its dynamic file does not list. It may run, and wait to be added.
+#[derive(Debug)]
+pub struct Unlisted {
+    /// Its directories.
+    pub dirs: DirectoryOptions,
+    /// The lines of the members.
+    pub members: String,
+    /// `clientPort`, if it is set. The port in the server's own line is no longer stored.
+    pub client_port: Option<u16>,
+}
 
 /// Returns this server's line, and the ensemble if the lines describe one.
 pub fn read_server_lines(
@@ -45,7 +58,12 @@ pub fn read_server_lines(
             pending = Some(quorum_config(&listed, &next)?.into());
         }
 
-        let own = mine.as_ref().ok_or_else(|| unlisted_error(settings, my_id, files.as_ref()))?;
+        let Some(own) = &mine else {
+            let members = quorum_config(&listed, &lines).map(|it| it.to_text()).unwrap_or_default();
+            let client_port = settings.get(&CLIENT_PORT).and_then(|(port, _)| port.try_into().ok());
+            let running = Unlisted { dirs: dirs.options(), members, client_port };
+            return Err(unlisted_error(settings, my_id, files.as_ref(), running));
+        };
         if files.is_some() && own.has_wildcard_host() {
             settings.add_notice(own.setting.warning(WILDCARD));
         }
@@ -68,9 +86,16 @@ pub fn read_server_lines(
     Ok((mine, ensemble))
 }
 
-fn unlisted_error(settings: &Settings, id: i64, files: Option<&ConfigFiles>) -> ConfigError {
+fn unlisted_error(
+    settings: &Settings,
+    id: i64,
+    files: Option<&ConfigFiles>,
+    running: Unlisted,
+) -> ConfigError {
     match files.and(settings.get(&DYNAMIC_FILE)) {
-        Some(setting) => ConfigError::NotAMember { id, path: setting.value.into() },
+        Some(setting) => {
+            ConfigError::NotAMember { id, path: setting.value.into(), running: running.into() }
+        }
         None => settings.missing(
             &format!("server.{id}"),
             &format!("myid says {id}, and there is no such line; add it, or change myid"),

@@ -96,15 +96,24 @@ function describeMembers({ members }) {
     number(it.connections),
     h("span", { class: "nowrap", title: it.version ?? "" }, it.version?.replace(/-+[0-9a-f]{7,}.*|,.*/, "") ?? "–"),
   ]);
-  /** @param {Member} member @param {string} message */
-  const about = (member, message) => `${memberName(member)}: ${translateMessage(message)}`;
-  const problems = members.map((it) => it.error && h("p", { class: "hint" }, about(it, it.error)));
-  const divergences = members.map((it) => it.divergence && notice(about(it, it.divergence), "bad"));
-  const warnings = members.map((it) => it.warning && notice(about(it, it.warning), "warn"));
-  const unchecked = members.flatMap((it) =>
-    it.unchecked.map((point) => notice(`${t("Not checked")}: ${about(it, point)}`, "warn")),
-  );
-  return [table(headings, rows), ...divergences, ...warnings, ...unchecked, ...problems];
+  return [table(headings, rows), ...members.flatMap(describeProblems)];
+}
+
+/** @param {Member} member */
+function describeProblems(member) {
+  const about = (/** @type {string} */ message) => `${memberName(member)}: ${translateMessage(message)}`;
+  const notChecked = (/** @type {string} */ point) => notice(`${t("Not checked")}: ${about(point)}`, "warn");
+
+  const findings = member.findings.map(({ id, severity, problem, remedy }) => {
+    // Some translations span the problem and the remedy.
+    const message = remedy ? `${problem}; ${remedy}` : problem;
+    if (severity === "unchecked") return notChecked(message);
+    return notice(`${about(message)} [${id}]`, severity === "note" ? "warn" : "bad");
+  });
+
+  // The error of a member that is kept out repeats that finding.
+  const error = !member.findings.some((it) => it.id === "kept-out") && member.error;
+  return [...findings, ...member.unchecked.map(notChecked), error && h("p", { class: "hint" }, about(error))];
 }
 
 /** @param {typeof monitor.events} events */

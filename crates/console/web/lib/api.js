@@ -17,6 +17,13 @@ import { ensembleName } from "./session.js";
  * @property {number} dataLength
  * @property {number} numChildren
  *
+ * @typedef {object} Finding
+ * @property {string} id
+ * @property {"error" | "note" | "unchecked"} severity
+ * @property {string} problem
+ * @property {string} remedy
+ * @property {number | null} peer
+ *
  * @typedef {object} Member
  * @property {number | null} id
  * @property {string | null} address
@@ -25,7 +32,7 @@ import { ensembleName } from "./session.js";
  * @property {string | null} version
  * @property {string | null} error
  * @property {string | null} divergence
- * @property {string | null} warning
+ * @property {Finding[]} findings
  * @property {string[]} unchecked
  * @property {number | null} lag
  * @property {number | null} latencyAvgMs

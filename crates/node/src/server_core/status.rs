@@ -94,6 +94,12 @@ impl ServerCore {
         self.replication.member().map_or(Zxid::ZERO, |member| member.peer.history().last())
     }
 
+    /// The last zxid that a member has fsynced; `None` on a standalone server.
+    #[must_use]
+    pub fn durable_zxid(&self) -> Option<Zxid> {
+        self.replication.member().map(|member| member.peer.history().persisted())
+    }
+
     /// The bytes of applied transactions that a member keeps in memory for learners.
     #[must_use]
     pub fn history_bytes(&self) -> usize {

@@ -101,7 +101,7 @@ impl Admin {
     pub async fn list(&mut self) -> CommandResult<(EnsembleConfig, Vec<Report>)> {
         let config = self.read_config(self.timeout()).await?;
         let mut reports = self.surveyor.survey(&config, &config.members).await;
-        self.surveyor.add_reported_roles(&mut reports).await;
+        reports.iter_mut().for_each(|report| report.state.accept_reported_role());
         Ok((config, reports))
     }
 

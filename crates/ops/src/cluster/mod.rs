@@ -1,4 +1,5 @@
-//! Changes the members of a running ensemble, and moves its leadership.
+//! Changes the members of a running ensemble, moves its leadership, and tells whether a member may
+//! be stopped.
 //!
 //! # Invariants
 //! - Each change of the members is conditional on the configuration version that was checked.
@@ -9,6 +10,8 @@ mod admin;
 mod change;
 mod local_access;
 mod rules;
+mod stop;
+mod stop_rules;
 mod survey;
 mod transfer;
 mod wait;
@@ -17,5 +20,7 @@ pub use admin::{Admin, Caller};
 pub use change::{Change, ChangeOptions, ChangeOutcome};
 pub use local_access::allow_local_reconfig;
 pub use rules::{quorum_size, voters};
+pub use stop::check_stop;
+pub use stop_rules::{StopAnswer, StopVerdict};
 pub use survey::{Report, State};
 pub use transfer::{TransferOutcome, transfer_leader};

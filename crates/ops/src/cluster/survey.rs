@@ -1,16 +1,13 @@
-//! Finds the members' client ports, and asks each member for its state.
+//! The state of each member, as `status` finds it, with a stricter test of "up".
 //!
-//! Only `srvr` is used, which every server allows. A member counts as up only if it also grants a
-//! session, which needs a working quorum. The top byte of the session id proves which server
-//! answered, and the configuration that it serves shows which ensemble it follows.
+//! A member counts as up only if it also grants a session, which needs a working quorum. The top
+//! byte of the session id proves which server answered, and the configuration that it serves shows
+//! which ensemble it follows.
 
-use std::collections::BTreeMap;
-
-use formats::member_report::Question;
 use futures_util::future::join_all;
 use rookeeper_client::{Client, EnsembleConfig, Member, Server, Zxid};
 
-use crate::members::{Inspector, Mode, WordError, guess_client, low_byte, server_id_byte};
+use crate::members::{Inspector, KnownSeeds, Mode, Row, low_byte, server_id_byte};
 
 /// What a member does.
 #[derive(Clone, Debug, Default)]
@@ -25,8 +22,8 @@ pub struct State {
     pub(super) zxid: Option<Zxid>,
     /// The version that the member reports while it serves.
     pub(super) version: Option<String>,
-    /// The low byte of the server's id, if it granted a session.
-    id_byte: Option<u8>,
+    /// The member that has named its role, and that role, if it could not be asked itself.
+    reported: Option<(i64, Mode)>,
 }
 
 impl State {
@@ -38,6 +35,15 @@ impl State {
     #[must_use]
     pub fn can_vote(&self) -> bool {
         matches!(self.mode, Mode::Leader | Mode::Follower)
+    }
+
+    /// Takes the role that another member knows it to have. A change must not rely on that, because
+    /// it needs the session of each member as proof.
+    pub(super) fn accept_reported_role(&mut self) {
+        let Some((witness, mode)) = self.reported.take() else { return };
+        let doubt = |cause| format!("by the report of server {witness}, and not checked: {cause}");
+        self.mode = mode;
+        self.problem = self.problem.take().map(doubt);
     }
 }
 
@@ -72,31 +78,15 @@ pub(super) fn find_leader(reports: &[Report]) -> Option<i64> {
     reports.iter().find(|report| report.state.mode == Mode::Leader).map(|report| report.id)
 }
 
-/// What was found at one address.
-struct Response {
-    address: Server,
-    state: State,
-}
-
-/// A source of client addresses.
-#[derive(Clone, Copy)]
-enum Source {
-    Line,
-    Seeds,
-    Guess,
-}
-
 pub(super) struct Surveyor {
     inspector: Inspector,
     /// The addresses of `--server`.
-    seeds: Vec<Server>,
-    /// The addresses at which members have answered.
-    found: BTreeMap<i64, Server>,
+    seeds: KnownSeeds,
 }
 
 impl Surveyor {
     pub(super) fn new(inspector: Inspector, seeds: Vec<Server>) -> Surveyor {
-        Surveyor { inspector, seeds, found: BTreeMap::new() }
+        Surveyor { inspector, seeds: KnownSeeds::new(seeds) }
     }
 
     /// Returns a report on each of `members`, which need not be in `config` yet.
@@ -105,192 +95,78 @@ impl Surveyor {
         config: &EnsembleConfig,
         members: &[Member],
     ) -> Vec<Report> {
-        // A server line names no TLS port, unless its client port serves both.
-        let sources = match self.uses_tls() {
-            true => [Source::Seeds, Source::Guess, Source::Line],
-            false => [Source::Line, Source::Seeds, Source::Guess],
-        };
+        let located = self.inspector.locate_wanted(members, &config.members, &mut self.seeds).await;
+        let rows = self.inspector.survey(&located).await;
 
-        let mut responses: Vec<Response> = Vec::new();
-        let mut addresses: Vec<Server> =
-            members.iter().filter_map(|member| self.found.get(&member.id).cloned()).collect();
-        self.query_all(&addresses, config, members, &mut responses).await;
-
-        for source in sources {
-            addresses.clear();
-            for member in members.iter().filter(|member| !self.found.contains_key(&member.id)) {
-                addresses.extend(self.candidates(source, member, config));
-            }
-            addresses.retain(|address| !self.found.values().any(|taken| taken == address));
-            self.query_all(&addresses, config, members, &mut responses).await;
-        }
-
-        members.iter().map(|member| self.report(member, config, &responses)).collect()
-    }
-
-    /// Gives the members that could not be asked the roles that the others know them to have. A
-    /// change must not rely on that, because it needs the session of each member as proof.
-    pub(super) async fn add_reported_roles(&self, reports: &mut [Report]) {
-        if reports.iter().all(|it| it.state.mode != Mode::Unknown) {
-            return;
-        }
-
-        for (witness, address) in &self.found {
-            let Some(known) = self.inspector.find_report(address, Question::Cause).await else {
-                continue;
-            };
-            for Report { id, state, .. } in
-                reports.iter_mut().filter(|it| it.state.mode == Mode::Unknown)
-            {
-                let Some(mode) = known.mode_of(*id) else { continue };
-                state.mode = mode;
-                state.problem = state
-                    .problem
-                    .take()
-                    .map(|it| format!("by the report of server {witness}, and not checked: {it}"));
-            }
-        }
-    }
-
-    fn uses_tls(&self) -> bool {
-        self.inspector.settings.security.tls().is_some()
-    }
-
-    /// The address in the member's line. With TLS, the secure port is preferred.
-    fn listed_address(&self, member: &Member) -> Option<Server> {
-        let secure = member.secure_client_address().filter(|_| self.uses_tls());
-        secure.or_else(|| member.client_address())
-    }
-
-    fn candidates(&self, source: Source, member: &Member, config: &EnsembleConfig) -> Vec<Server> {
-        match source {
-            Source::Line => self.listed_address(member).into_iter().collect(),
-            Source::Seeds => self.seeds.clone(),
-            Source::Guess => self.guess(member, config).into_iter().collect(),
-        }
-    }
-
-    fn guess(&self, member: &Member, config: &EnsembleConfig) -> Option<Server> {
-        let certain =
-            if self.uses_tls() { member.secure_client_address() } else { member.client_address() };
-        if certain.is_some() {
-            return None;
-        }
-        let mut known = self.found.iter();
-        known.find_map(|(id, address)| guess_client(member, config.member(*id)?, address.port))
-    }
-
-    /// Queries the addresses that have no response yet, and records which members answered.
-    async fn query_all(
-        &mut self,
-        addresses: &[Server],
-        config: &EnsembleConfig,
-        members: &[Member],
-        responses: &mut Vec<Response>,
-    ) {
-        let mut new: Vec<&Server> = Vec::new();
-        for address in addresses {
-            if !new.contains(&address) && !responses.iter().any(|it| it.address == *address) {
-                new.push(address);
-            }
-        }
-
-        let states = join_all(new.iter().map(|it| self.query(it, config))).await;
-        for (address, state) in new.into_iter().zip(states) {
-            let all = config.members.iter().chain(members);
-            let mut matching: Vec<&Member> =
-                all.filter(|it| Some(low_byte(it.id)) == state.id_byte).collect();
-            // Ids above 255 can share their low byte.
-            if matching.iter().any(|member| member.id != matching[0].id) {
-                matching.retain(|it| self.listed_address(it).as_ref() == Some(address));
-            }
-
-            if let Some(member) = matching.first() {
-                self.found.entry(member.id).or_insert_with(|| address.clone());
-            }
-            responses.push(Response { address: address.clone(), state });
-        }
-    }
-
-    fn report(&self, member: &Member, config: &EnsembleConfig, responses: &[Response]) -> Report {
-        let guess = self.guess(member, config);
-        let found = self.found.get(&member.id).cloned();
-        let is_guess = found.is_none() && guess.as_ref().is_some_and(|it| !self.seeds.contains(it));
-        let address = found.or(guess).or_else(|| self.listed_address(member));
-        let response = responses.iter().find(|it| Some(&it.address) == address.as_ref());
-
-        let advice =
-            if self.listed_address(member).is_none() && member.secure_client_address().is_some() {
-                "its line has only a secure port, so add the TLS options"
-            } else {
-                "add the member's client address to --server, and omit --config"
-            };
-        let unknown = |cause: &str| Report {
+        let report = async |(member, row): (&Member, &Row)| Report {
             id: member.id,
-            address: None,
-            state: State::failed(Mode::Unknown, format!("{cause}; {advice}")),
+            address: row.server.clone(),
+            state: self.judge(member, row, config).await,
         };
-        match (response, &address) {
-            (Some(it), _) if it.state.id_byte.is_some_and(|byte| byte != low_byte(member.id)) => {
-                unknown(&format!("{} is a server with another id", it.address))
-            }
-            (Some(it), _) if is_guess => {
-                let cause = it.state.problem.as_deref().unwrap_or("its id is ambiguous");
-                unknown(&format!("its client port is a guess: {cause}"))
-            }
-            (Some(it), _) => Report { id: member.id, address, state: it.state.clone() },
-            (None, Some(address)) => unknown(&format!("{address} is a server with another id")),
-            (None, None) => unknown("its line has no client address"),
-        }
+        join_all(members.iter().zip(&rows).map(report)).await
     }
 
-    async fn query(&self, address: &Server, config: &EnsembleConfig) -> State {
-        let failed = |mode, cause: &str| State::failed(mode, format!("{address}: {cause}"));
-        let looking = |cause: &str| State { is_looking: true, ..failed(Mode::NotServing, cause) };
-        match self.inspector.srvr(address).await.map(|srvr| (srvr.mode, srvr.version)) {
-            Ok((mode, version)) if mode.is_member() => {
-                match self.check_synced(address, config).await {
-                    Ok(state) if state.problem.is_some() => state,
-                    Ok(state) => State { mode, version, ..state },
-                    Err(cause) => failed(Mode::Unknown, &cause.to_string()),
+    async fn judge(&self, member: &Member, row: &Row, config: &EnsembleConfig) -> State {
+        let place = row.address.as_ref().map(|it| format!("{it}: ")).unwrap_or_default();
+        let failed = |mode, cause: &str| State::failed(mode, format!("{place}{cause}"));
+        let error = row.error.as_deref().unwrap_or("it has no quorum");
+
+        let mode = row.srvr.mode.clone();
+        match (&mode, &row.server) {
+            _ if row.witness.is_some() => {
+                State { reported: row.witness.zip(Some(mode)), ..failed(Mode::Unknown, error) }
+            }
+            (Mode::Down | Mode::Unknown, _) | (_, None) => failed(mode, error),
+            (Mode::Standalone, _) => failed(Mode::NotServing, "it runs standalone"),
+            (Mode::NotServing | Mode::Other(_), _) => {
+                State { is_looking: true, ..failed(Mode::NotServing, error) }
+            }
+            (Mode::Leader | Mode::Follower | Mode::Observer, Some(server)) => {
+                match self.check_synced(server, member, config).await {
+                    Ok(zxid) => {
+                        let version = row.srvr.version.clone();
+                        State { mode, version, zxid: Some(zxid), ..State::default() }
+                    }
+                    Err((mode, cause)) => failed(mode, &cause),
                 }
             }
-            Ok((Mode::Standalone, _)) => failed(Mode::NotServing, "it runs standalone"),
-            Ok((Mode::Unknown, _)) => failed(Mode::Unknown, "the response is not ZooKeeper's"),
-            Ok(_) => looking("it has no quorum"),
-            Err(error @ WordError::NotServing) => looking(&error.to_string()),
-            Err(error) => failed(error.mode(), &error.to_string()),
         }
     }
 
-    /// Checks that a server answers a `sync` and serves `config`. The result has its id and zxid,
-    /// or the difference. An error leaves its state unknown.
+    /// Checks that the server at `address` is `member`, answers a `sync` and serves `config`.
+    /// Returns its zxid, or else what is known of its state, and the cause.
     async fn check_synced(
         &self,
         address: &Server,
+        member: &Member,
         config: &EnsembleConfig,
-    ) -> Result<State, Box<dyn std::error::Error>> {
+    ) -> Result<Zxid, (Mode, String)> {
+        let unknown = |cause: &dyn std::fmt::Display| (Mode::Unknown, cause.to_string());
         let check = async |client: &Client| {
-            client.sync("/").await?;
-            let served = EnsembleConfig::try_from(&client.config().await?)?;
+            client.sync("/").await.map_err(|it| unknown(&it))?;
+            let node = client.config().await.map_err(|it| unknown(&it))?;
+            let served = EnsembleConfig::try_from(&node).map_err(|it| unknown(&it))?;
+
             if !is_same_config(&served, config) {
                 let other =
                     format!("version {:x}, members: {}", served.version, served.members.len());
-                let problem = format!("{address}: it has another configuration: {other}");
-                return Ok(State::failed(Mode::NotServing, problem));
+                return Err((Mode::NotServing, format!("it has another configuration: {other}")));
             }
-
-            let id_byte = server_id_byte(client);
-            let zxid = Some(client.last_zxid());
-            Ok(State { id_byte, zxid, ..State::default() })
+            if server_id_byte(client) != Some(low_byte(member.id)) {
+                return Err(unknown(&OTHER_ID));
+            }
+            Ok(client.last_zxid())
         };
 
         let timeout = self.inspector.timeout;
         let timed = async |client: &Client| tokio::time::timeout(timeout, check(client)).await;
-        let checked = self.inspector.in_session(address, timed).await?;
-        checked.map_err(|_| format!("no session within {} s", timeout.as_secs()))?
+        let checked = self.inspector.in_session(address, timed).await.map_err(|it| unknown(&it))?;
+        checked.map_err(|_| unknown(&format!("no session within {} s", timeout.as_secs())))?
     }
 }
+
+const OTHER_ID: &str =
+    "it is a server with another id; name all members with --server, and omit --config";
 
 /// Without a version each server has its own list, so lists cannot be compared.
 fn is_same_config(a: &EnsembleConfig, b: &EnsembleConfig) -> bool {

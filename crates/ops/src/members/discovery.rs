@@ -15,14 +15,16 @@ pub struct Members {
     pub(super) targets: Vec<Target>,
     /// True if the ensemble's member list was found.
     pub is_complete: bool,
+    /// The `server`, `group` and `weight` lines of that list.
+    pub(crate) list: String,
 }
 
 impl Members {
     /// One server, without its ensemble.
     #[must_use]
     pub fn single(server: Server) -> Members {
-        let target = Target { id: None, server: Some(server), origin: Origin::Named.into() };
-        Members { targets: vec![target], is_complete: false }
+        let targets = vec![Target::named(None, server)];
+        Members { targets, is_complete: false, list: String::new() }
     }
 
     /// True if a server has this id.
@@ -40,7 +42,27 @@ impl Members {
 struct Identity {
     id: i64,
     /// Empty for a standalone server, or if the configuration may not be read.
-    members: Vec<Member>,
+    list: String,
+}
+
+/// The addresses that the user has named, each with its server's identity once that is known.
+pub(crate) struct KnownSeeds(Vec<(Server, Option<Identity>)>);
+
+impl KnownSeeds {
+    pub(crate) fn new(seeds: Vec<Server>) -> KnownSeeds {
+        KnownSeeds(seeds.into_iter().map(|seed| (seed, None)).collect())
+    }
+
+    fn identified(&self) -> impl Iterator<Item = (&Server, &Identity)> {
+        self.0.iter().filter_map(|(seed, identity)| Some((seed, identity.as_ref()?)))
+    }
+
+    /// A member whose client port is known, as the pattern for guesses.
+    fn find_pattern<'m>(&self, members: &'m [Member]) -> Option<(&'m Member, u16)> {
+        self.identified().find_map(|(seed, identity)| {
+            Some((members.iter().find(|member| member.id == identity.id)?, seed.port))
+        })
+    }
 }
 
 /// A server to query.
@@ -49,6 +71,20 @@ pub(super) struct Target {
     /// None if the member's client port could not be found.
     pub(super) server: Option<Server>,
     pub(super) origin: Cell<Origin>,
+    /// Its election port, which shows whether it runs if it has no known client port.
+    pub(super) election: Option<Server>,
+}
+
+impl Target {
+    fn named(id: Option<i64>, server: Server) -> Target {
+        Target { id, server: Some(server), origin: Origin::Named.into(), election: None }
+    }
+
+    fn of(member: &Member, server: Option<Server>, origin: Origin) -> Target {
+        let election = member.peer_addresses.first();
+        let election = election.map(|it| Server { host: it.host.clone(), port: it.election_port });
+        Target { id: Some(member.id), server, origin: origin.into(), election }
+    }
 }
 
 /// Where the address of a target comes from.
@@ -65,92 +101,108 @@ pub(super) enum Origin {
 impl Inspector {
     /// Returns the members and any other seeds.
     pub async fn discover(&self, seeds: Vec<Server>) -> Members {
-        let identities = join_all(seeds.iter().map(|seed| self.identify(seed))).await;
-        let seeds: Vec<_> = seeds.into_iter().zip(identities).collect();
-        let source = seeds.iter().find_map(|(seed, identity)| {
-            identity.as_ref().filter(|it| !it.members.is_empty()).map(|it| (seed, it))
-        });
+        let mut seeds = KnownSeeds::new(seeds);
+        self.identify_all(&mut seeds).await;
 
-        let mut targets = Vec::new();
-        if let Some((seed, identity)) = source {
-            let locate = |member| self.locate(member, &seeds, (seed, identity));
-            targets = join_all(identity.members.iter().map(locate)).await;
-        }
+        let mut lists = seeds.identified().map(|(_, identity)| &identity.list);
+        let list = lists.find(|list| !parse(list).is_empty()).cloned().unwrap_or_default();
+        let members = parse(&list);
+        let is_complete = !members.is_empty();
 
-        for (seed, identity) in &seeds {
-            let id = identity.as_ref().map(|it| it.id).filter(|_| source.is_some());
+        let pattern = seeds.find_pattern(&members);
+        let mut targets = join_all(members.iter().map(|it| self.locate(it, &seeds, pattern))).await;
+
+        for (seed, identity) in &seeds.0 {
+            let id = identity.as_ref().map(|it| it.id).filter(|_| is_complete);
             let is_listed = id.is_some() && targets.iter().any(|target| target.id == id);
-            if is_listed {
-                continue;
-            }
-            match self.find_target(&targets, seed).await {
-                // A guess needs no proof once the user has named that address too.
-                Some(target) => target.origin.set(Origin::Named),
-                None => targets.push(Target {
-                    id,
-                    server: Some(seed.clone()),
-                    origin: Origin::Named.into(),
-                }),
+            if !is_listed && !self.confirm_named(&targets, seed).await {
+                targets.push(Target::named(id, seed.clone()));
             }
         }
-        Members { targets, is_complete: source.is_some() }
+        Members { targets, is_complete, list }
     }
 
     /// Returns the members in `list`, which is that of the server `id` at the address `own`.
     pub async fn locate_listed(&self, list: &str, id: i64, own: &Server) -> Members {
-        let identity = Identity { id, members: parse(list) };
-        let seeds = [(own.clone(), Some(Identity { id, members: Vec::new() }))];
+        let members = parse(list);
+        let seeds = KnownSeeds(vec![(own.clone(), Some(Identity { id, list: String::new() }))]);
+        let pattern = seeds.find_pattern(&members);
+
         let host = |member: &Member| member.peer_addresses.first().map(|it| it.host.clone());
-        let own_host = identity.members.iter().find(|member| member.id == id).and_then(host);
+        let own_host = pattern.and_then(|(own, _)| host(own));
         let is_down = matches!(self.srvr(own).await, Err(WordError::Unreachable(_)));
 
         let locate = async |member: &Member| {
             // A guess of another port on this host needs a port that is known to be a member's.
-            let needs_guess = member.id != id
-                && member.client_address().or(member.secure_client_address()).is_none();
-            if is_down && needs_guess && host(member) == own_host {
-                return Target { id: Some(member.id), server: None, origin: Origin::Guess.into() };
-            }
-            self.locate(member, &seeds, (own, &identity)).await
+            let may_guess = !is_down || host(member) != own_host;
+            self.locate(member, &seeds, pattern.filter(|_| may_guess)).await
         };
-        let targets = join_all(identity.members.iter().map(|member| locate(member))).await;
-        Members { targets, is_complete: true }
+        let targets = join_all(members.iter().map(|member| locate(member))).await;
+        Members { targets, is_complete: true, list: keep_list(list) }
     }
 
-    /// Finds a member's client address: among the seeds, in the configuration, or by a guess.
+    /// Returns `wanted` in their order. They need not be among the current `members` yet.
+    pub(crate) async fn locate_wanted(
+        &self,
+        wanted: &[Member],
+        members: &[Member],
+        seeds: &mut KnownSeeds,
+    ) -> Members {
+        self.identify_all(seeds).await;
+
+        let pattern = seeds.find_pattern(members);
+        let targets = join_all(wanted.iter().map(|it| self.locate(it, seeds, pattern))).await;
+        for (seed, _) in seeds.0.iter().filter(|(_, identity)| identity.is_none()) {
+            self.confirm_named(&targets, seed).await;
+        }
+        Members { targets, is_complete: true, list: String::new() }
+    }
+
+    /// Asks the seeds that have not named their id yet.
+    async fn identify_all(&self, seeds: &mut KnownSeeds) {
+        let unknown = seeds.0.iter_mut().filter(|(_, identity)| identity.is_none());
+        join_all(unknown.map(async |(seed, identity)| *identity = self.identify(seed).await)).await;
+    }
+
+    /// Finds a member's client address: among the seeds, in the configuration, or by a guess from
+    /// `pattern`, which is another member and its client port.
     async fn locate(
         &self,
         member: &Member,
-        seeds: &[(Server, Option<Identity>)],
-        (source, identity): (&Server, &Identity),
+        seeds: &KnownSeeds,
+        pattern: Option<(&Member, u16)>,
     ) -> Target {
-        let id = Some(member.id);
-        let seed = seeds.iter().find(|(_, it)| it.as_ref().is_some_and(|it| it.id == member.id));
-        let known = identity.members.iter().find(|known| known.id == identity.id);
+        let seed = seeds.identified().find(|(_, identity)| identity.id == member.id);
 
         // A TLS client can use the first client port of a line only if that serves both.
         let is_plain = self.settings.security.tls().is_none();
-        let is_unified =
-            known.and_then(Member::client_address).is_some_and(|it| it.port == source.port);
+        let is_unified = pattern
+            .is_some_and(|(known, port)| known.client_address().is_some_and(|it| it.port == port));
         let secure = member.secure_client_address().filter(|_| !is_plain);
         let listed = secure.or(member.client_address().filter(|_| is_plain || is_unified));
         if let Some(server) = seed.map(|(seed, _)| seed.clone()).or(listed) {
-            return Target { id, server: Some(server), origin: Origin::Named.into() };
+            return Target::of(member, Some(server), Origin::Named);
         }
 
         // If the line has only a secure port, a silent guess does not show that the member is down.
         let is_secure_only = is_plain && member.secure_client_address().is_some();
-        let guess = known.and_then(|known| guess_client(member, known, source.port));
+        let guess = pattern.and_then(|(known, port)| guess_client(member, known, port));
         let found = match &guess {
             Some(guess) => self.find_id(guess).await,
             None => None,
         };
-        let (server, origin) = match found {
-            Some(found) if found == member.id => (guess, Origin::Confirmed),
-            None if !is_secure_only => (guess, Origin::Guess),
-            _ => (None, Origin::Guess),
-        };
-        Target { id, server, origin: origin.into() }
+        match found {
+            Some(found) if found == member.id => Target::of(member, guess, Origin::Confirmed),
+            None if !is_secure_only => Target::of(member, guess, Origin::Guess),
+            _ => Target::of(member, None, Origin::Guess),
+        }
+    }
+
+    /// A guess needs no proof once the user has named that address too. Returns false if no target
+    /// has it.
+    async fn confirm_named(&self, targets: &[Target], seed: &Server) -> bool {
+        let target = self.find_target(targets, seed).await;
+        target.inspect(|target| target.origin.set(Origin::Named)).is_some()
     }
 
     /// The target that has the address of `seed`, under any name.
@@ -182,7 +234,7 @@ impl Inspector {
         match self.send(server, b"conf").await {
             Ok(conf) => {
                 let id = conf.lines().find_map(|line| line.strip_prefix("serverId="))?;
-                Some(Identity { id: id.parse().ok()?, members: parse(&conf) })
+                Some(Identity { id: id.parse().ok()?, list: keep_list(&conf) })
             }
             Err(WordError::NotAllowed) => self.identify_by_session(server).await,
             Err(_) => None,
@@ -195,9 +247,9 @@ impl Inspector {
             Some((client.config().await.unwrap_or_default(), server_id_byte(client)?))
         };
         let (config, byte) = self.in_session(server, read).await.ok()??;
-        let members = parse(&String::from_utf8_lossy(&config.data));
-        let member = members.iter().find(|member| low_byte(member.id) == byte);
-        Some(Identity { id: member.map_or(byte.into(), |member| member.id), members })
+        let list = keep_list(&String::from_utf8_lossy(&config.data));
+        let id = parse(&list).iter().map(|member| member.id).find(|id| low_byte(*id) == byte);
+        Some(Identity { id: id.unwrap_or(byte.into()), list })
     }
 }
 
@@ -211,7 +263,14 @@ pub fn server_id_byte(client: &Client) -> Option<u8> {
     client.status().session.map(|session| session.0.to_be_bytes()[0])
 }
 
-/// Returns the members in `text`, which may have other lines too, as the reply to `conf` has.
+/// Returns the lines that define the quorum. The reply to `conf` has others too.
+fn keep_list(text: &str) -> String {
+    let is_kept =
+        |line: &&str| ["server.", "group.", "weight."].iter().any(|it| line.starts_with(it));
+    text.lines().filter(is_kept).flat_map(|line| [line, "\n"]).collect()
+}
+
+/// Returns the members in `text`, and skips its other lines.
 fn parse(text: &str) -> Vec<Member> {
     text.lines().filter_map(|line| line.parse().ok()).collect()
 }

@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use formats::finding::{Finding, Kind};
 use formats::member_report::{MemberReport, Question};
 use formats::srvr::hex;
 use futures_util::future::join_all;
@@ -40,6 +41,12 @@ const ONE_APART: &str = "its znode count differs by one, and no session could re
 /// The first release of ZooKeeper with the word `hash`, and a count of digest mismatches.
 const WITH_DIGESTS: [u32; 3] = [3, 6, 0];
 
+/// `hash` lists the zxids that are multiples of this number.
+const LISTING_INTERVAL: u64 = 128;
+
+const NOT_LISTED: &str = "its tree, by digest: a reply to `hash` was empty, which is normal for the \
+                          first 128 transactions after a start";
+
 const STANDALONE: &str = "it runs standalone, with data of its own; to make it a member, restart \
                           it with the ensemble's server.N lines";
 
@@ -49,8 +56,7 @@ pub struct Divergences(BTreeMap<String, Comparison>);
 
 #[derive(Clone, Default)]
 struct Comparison {
-    divergence: Option<String>,
-    warning: Option<String>,
+    findings: Vec<Finding>,
     /// True if digests show that the trees are equal.
     is_equal: bool,
     /// Why a query for the comparison has failed.
@@ -66,11 +72,13 @@ impl Divergences {
     pub fn mark(&self, rows: &mut [Row]) {
         let has_members = rows.iter().any(|row| row.srvr.mode.is_member());
         for row in rows.iter_mut().filter(|row| row.srvr.mode.is_serving()) {
-            let Comparison { divergence, warning, failure, .. } = self.of(row);
+            let Comparison { findings, failure, .. } = self.of(row);
             let is_apart = has_members && row.srvr.mode == Mode::Standalone;
             row.unchecked.extend(failure.map(|it| describe_unanswered("its tree", &it)));
-            row.divergence = divergence;
-            row.warning = warning.or(is_apart.then(|| STANDALONE.into())).or(row.warning.take());
+            row.findings.extend(findings);
+            row.findings
+                .extend(is_apart.then(|| Finding::of_message(Kind::VoteDiffers, STANDALONE)));
+            row.findings.sort_by_key(|finding| finding.severity);
         }
     }
 
@@ -97,6 +105,8 @@ struct Sample {
     mismatches: Option<u64>,
     /// The digests of every 128th zxid.
     history: BTreeMap<u64, i64>,
+    /// True if the reply to `hash` was empty. A lost reply looks the same.
+    lists_nothing: bool,
     voters: Option<Voters>,
     /// True if a Java server may have another digest of the same tree (C-222).
     depends_on_charset: bool,
@@ -113,6 +123,7 @@ impl Sample {
             digest: report.digest,
             mismatches: report.mismatches,
             history: BTreeMap::new(),
+            lists_nothing: false,
             voters: report.voters,
             depends_on_charset: report.depends_on_charset,
             failure: None,
@@ -128,6 +139,21 @@ impl Sample {
             Err(error) => self.failure = Some(error.to_string()),
         }
         None
+    }
+
+    /// An empty reply to `hash` is lost for certain only if the server must have a digest to list.
+    fn check_listed(&mut self, row: &Row) {
+        let has_digests = match row.srvr.is_rookeeper() {
+            true => self.digest.is_some(),
+            false => row.srvr.is_at_least(WITH_DIGESTS),
+        };
+        self.lists_nothing = has_digests && self.history.is_empty();
+
+        // A learner may have got its tree by a snapshot, but a leader has applied its whole epoch.
+        let counter = row.srvr.zxid.map_or(0, |zxid| zxid & u64::from(u32::MAX));
+        if self.lists_nothing && row.srvr.mode == Mode::Leader && counter > LISTING_INTERVAL {
+            self.failure = Some("its reply to `hash` is empty".into());
+        }
     }
 
     fn has_digest_of(&self, reference: &Sample) -> bool {
@@ -214,12 +240,11 @@ impl Inspector {
 
         // With two leaders, it is not known which members belong together.
         if second.srvr.mode == Mode::Leader {
-            let divergence = Some(format!(
-                "it leads, and so does {name}; if that lasts, they are separate ensembles, so stop \
-                 one, correct its server.N lines, and run `rookeeper recover resync zoo.cfg` on \
-                 its members"
-            ));
-            let comparison = Comparison { divergence, ..Comparison::default() };
+            let remedy = "if that lasts, they are separate ensembles, so stop one, correct its \
+                          server.N lines, and run `rookeeper recover resync zoo.cfg` on its members";
+            let finding =
+                Finding::new(Kind::TreeDiffers, format!("it leads, and so does {name}"), remedy);
+            let comparison = Comparison { findings: vec![finding], ..Comparison::default() };
             return Divergences([(other.to_string(), comparison)].into());
         }
 
@@ -251,13 +276,23 @@ impl Inspector {
 
         let role = &reference.srvr.mode;
         let voters = samples[0].voters.as_ref().filter(|_| *role == Mode::Leader);
-        let describe =
-            |it| format!("its tree differs from that of {name} ({}): {it}; {RESYNC}", role.name());
-        let compare = |n: usize| Comparison {
-            divergence: found[n].as_ref().map(describe),
-            warning: voters.and_then(|it| check_vote(members[n].0, samples[n].voters.as_ref(), it)),
-            is_equal: found[n].is_none() && is_equal(n, &first, &samples),
-            failure: samples[n].failure.clone(),
+        let describe = |evidence| {
+            let problem =
+                format!("its tree differs from that of {name} ({}): {evidence}", role.name());
+            Finding::new(Kind::TreeDiffers, problem, RESYNC)
+        };
+        let compare = |n: usize| {
+            let is_equal = found[n].is_none() && is_equal(n, &first, &samples);
+            let is_unlisted = samples[n].lists_nothing || samples[0].lists_nothing;
+            let is_open = is_unlisted && !is_equal && found[n].is_none();
+
+            let findings = [
+                found[n].as_ref().map(describe),
+                voters.and_then(|it| check_vote(members[n].0, samples[n].voters.as_ref(), it)),
+                is_open.then(|| Finding::unchecked(NOT_LISTED, "try again later")),
+            ];
+            let findings = findings.into_iter().flatten().collect();
+            Comparison { findings, is_equal, failure: samples[n].failure.clone() }
         };
 
         let of_reference =
@@ -343,6 +378,7 @@ impl Inspector {
             for ((sample, reply), (row, _)) in samples.iter_mut().zip(replies).zip(members) {
                 if let Some(reply) = sample.accept(reply, row.srvr.is_at_least(WITH_DIGESTS)) {
                     sample.history = reply.lines().filter_map(entry).collect();
+                    sample.check_listed(row);
                 }
             }
         }
@@ -426,6 +462,24 @@ mod tests {
                 found.ends_with(expected) && found.is_empty() == expected.is_empty(),
                 "{found:?} for {expected:?}"
             );
+        }
+    }
+
+    #[test]
+    fn an_empty_hash_is_a_failure_only_from_a_leader_that_must_list_a_digest() {
+        for (version, mode, zxid, expected) in [
+            ("3.9.6", "leader", 0x2_0000_0081_u64, (true, true)),
+            ("3.9.6", "leader", 0x2_0000_0005, (true, false)),
+            ("3.9.6", "follower", 0x2_0000_0081, (true, false)),
+            ("3.5.10", "leader", 0x2_0000_0081, (false, false)),
+            ("3.9.7-rookeeper.0.3.0", "leader", 0x2_0000_0081, (false, false)),
+        ] {
+            let reply = format!("Zookeeper version: {version}\nMode: {mode}\nZxid: {zxid:#x}");
+            let mut sample = Sample::default();
+
+            sample.check_listed(&Row { srvr: Srvr::parse(&reply), ..Row::default() });
+
+            assert_eq!((sample.lists_nothing, sample.failure.is_some()), expected, "{reply}");
         }
     }
 

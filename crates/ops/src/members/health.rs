@@ -2,10 +2,14 @@
 
 use command::CommandError;
 use formats::escape::escape_field;
+use formats::finding::{Finding, Kind, join};
 use formats::member_report::{MemberReport, Question};
 use futures_util::future::join_all;
 use rookeeper_client::Server;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
+use serde_json::json;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::discovery::{Origin, Target};
 use super::{Answer, HistoryStart, Inspector, Members, Mode, Srvr, WordError};
@@ -29,13 +33,9 @@ pub struct Row {
     pub lag: Option<u64>,
     /// Why it reports nothing.
     pub error: Option<String>,
-    /// How its tree is known to differ from the leader's.
-    pub divergence: Option<String>,
-    /// Why it does not vote as the member lists say, why it may refuse clients, or which writes it
-    /// has given up.
-    pub warning: Option<String>,
-    /// What an operator should know, although the server is healthy.
-    pub note: Option<String>,
+    /// What its own checks and the comparison with the other members have found.
+    #[serde(flatten, serialize_with = "serialize_findings")]
+    pub findings: Vec<Finding>,
     /// The questions that it has not answered, although it runs.
     pub unchecked: Vec<String>,
     /// Why `srvr` has failed, without advice.
@@ -43,7 +43,7 @@ pub struct Row {
     pub failure: Option<WordError>,
     /// The member that has named its role, if the server itself could not be asked.
     pub witness: Option<i64>,
-    /// Its answer to [`Question::Cause`].
+    /// Its answer to [`Question::Cause`], apart from the findings.
     #[serde(skip)]
     pub report: MemberReport,
     /// The start of the member's history, if `srvrhistory` has reported one.
@@ -53,9 +53,18 @@ pub struct Row {
 }
 
 impl Row {
-    /// What is wrong or notable about the server, with the remedies.
-    pub fn problems(&self) -> impl Iterator<Item = &String> {
-        [&self.error, &self.divergence, &self.warning, &self.note].into_iter().flatten()
+    /// What is wrong or notable about the server, with the remedies, as escaped lines.
+    pub fn problems(&self) -> impl Iterator<Item = String> {
+        // An obstacle is the row's error too.
+        let error = self.error.clone().filter(|_| !self.has(Kind::KeptOut));
+        let describe = |it: &Finding| escape_field(&format!("{it} [{}]", it.id)).into_owned();
+        error.into_iter().chain(self.findings.iter().map(describe))
+    }
+
+    /// True if it has a finding of this kind.
+    #[must_use]
+    pub fn has(&self, kind: Kind) -> bool {
+        self.findings.iter().any(|finding| finding.is(kind))
     }
 
     /// True if the server may well be up, but could not be asked. `error` has the reason.
@@ -64,33 +73,70 @@ impl Row {
         self.srvr.mode == Mode::Unknown || self.witness.is_some()
     }
 
-    fn set_report(&mut self, report: MemberReport) {
-        let escape = |text: &str| escape_field(text).into_owned();
-        if let Some(obstacle) = &report.obstacle {
-            self.error = Some(escape(obstacle));
-        }
-
-        if self.srvr.is_rookeeper() {
-            let warnings = [&report.low_memory, &report.warning, &report.lost];
-            let warnings = warnings.into_iter().flatten().map(|it| escape(it));
-            self.warning = warnings.reduce(|all, next| format!("{all}; {next}"));
-            self.note = report.note.as_deref().map(escape);
-        }
+    fn set_report(&mut self, mut report: MemberReport) {
+        let obstacle = join(report.find(Kind::KeptOut).into_iter());
+        self.error = obstacle.or(self.error.take());
+        self.id = self.id.or(report.id);
+        self.findings.append(&mut report.findings);
         self.report = report;
     }
 }
 
+/// Adds `findings`, and the keys that have one text for each sort of them.
+fn serialize_findings<S: Serializer>(all: &[Finding], serializer: S) -> Result<S::Ok, S::Error> {
+    let (errors, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.is_error());
+    let divergences = errors.iter().copied().filter(|it| it.is(Kind::TreeDiffers));
+    let warnings =
+        errors.iter().copied().filter(|it| !it.is(Kind::TreeDiffers) && !it.is(Kind::KeptOut));
+
+    let keys = json!({
+        "divergence": join(divergences),
+        "warning": join(warnings),
+        "note": join(others.into_iter()),
+        "findings": all.iter().map(Finding::to_json).collect::<Vec<_>>(),
+    });
+    keys.serialize(serializer)
+}
+
 impl Inspector {
-    /// Returns the state of each server.
+    /// Returns the state of each server, with the findings that it has.
     pub async fn survey(&self, members: &Members) -> Vec<Row> {
-        let mut rows = join_all(members.targets.iter().map(|target| self.inspect(target))).await;
-        doubt_guesses(&mut rows, &members.targets);
-        add_reported_roles(&mut rows, &members.targets);
+        self.survey_with(members, Question::Cause).await
+    }
+
+    /// Like [`survey`](Self::survey), but each server first repeats its checks.
+    pub async fn survey_anew(&self, members: &Members) -> Vec<Row> {
+        self.survey_with(members, Question::Recheck).await
+    }
+
+    async fn survey_with(&self, members: &Members, question: Question) -> Vec<Row> {
+        let targets = &members.targets;
+        let mut rows = join_all(targets.iter().map(|target| self.inspect(target, question))).await;
+        doubt_guesses(&mut rows, targets);
+        add_reported_roles(&mut rows, targets);
         set_lags(&mut rows);
+
+        // Otherwise it is known that there is a quorum. Java logs such a connection as an error.
+        if !rows.iter().any(|row| row.srvr.mode.is_serving()) {
+            join_all(rows.iter_mut().zip(targets).map(|(row, it)| self.find_process(row, it)))
+                .await;
+        }
         rows
     }
 
-    async fn inspect(&self, target: &Target) -> Row {
+    /// Finds out whether a member without a known client port runs.
+    async fn find_process(&self, row: &mut Row, target: &Target) {
+        let Some(election) = target.election.as_ref().filter(|_| target.server.is_none()) else {
+            return;
+        };
+
+        let connect = TcpStream::connect((base::resolvable_host(&election.host), election.port));
+        if let Ok(Ok(_)) = timeout(self.timeout, connect).await {
+            row.failure = Some(WordError::Unanswered("it runs, at an unknown client port".into()));
+        }
+    }
+
+    async fn inspect(&self, target: &Target, question: Question) -> Row {
         let mut row = Row { id: target.id, server: target.server.clone(), ..Row::default() };
         let Some(server) = &target.server else {
             row.error = Some(format!("its client port is unknown; {}", self.address_advice()));
@@ -114,19 +160,19 @@ impl Inspector {
             }
         }
 
-        self.ask_causes(&mut row, server).await;
+        self.ask_causes(&mut row, server, question).await;
         row
     }
 
-    async fn ask_causes(&self, row: &mut Row, server: &Server) {
+    async fn ask_causes(&self, row: &mut Row, server: &Server, question: Question) {
         // A server that does not serve names no version.
         let subject = match row.srvr.mode {
             Mode::NotServing => "why it does not serve",
-            _ if row.srvr.is_rookeeper() => "whether it refuses writes, or has lost any",
+            _ if row.srvr.is_rookeeper() => "its findings",
             _ => return,
         };
 
-        match self.ask(server, Question::Cause).await {
+        match self.ask(server, question).await {
             Ok(Answer::Report(srvr, _))
                 if row.srvr.mode.is_serving() && !srvr.mode.is_serving() =>
             {
@@ -141,7 +187,7 @@ impl Inspector {
     fn set_failure(&self, row: &mut Row, target: &Target, error: WordError) {
         row.srvr.mode = error.mode();
         row.error = Some(match error {
-            WordError::Unreachable(_) | WordError::Unanswered(_)
+            WordError::Unreachable(_) | WordError::Silent(_) | WordError::Unanswered(_)
                 if target.origin.get() == Origin::Guess =>
             {
                 format!("{error}; this port is a guess; {}", self.address_advice())
@@ -219,12 +265,14 @@ pub fn assess(rows: &[Row], has_members: bool) -> (&'static str, u8) {
     let may_have_quorum = 2 * rows.iter().filter(is_listening).count() > rows.len();
 
     match serving {
-        0 if count(Mode::Down) + count(Mode::Unknown) == rows.len() => {
+        0 if count(Mode::Down) + count(Mode::Unknown) == rows.len()
+            && !(has_members && may_have_quorum) =>
+        {
             ("unreachable", CommandError::UNAVAILABLE)
         }
         0 if !may_have_quorum => ("unavailable", 3),
-        _ if rows.iter().any(|row| row.divergence.is_some()) => ("diverged", 1),
-        _ if rows.iter().any(|row| row.warning.is_some()) => ("degraded", 1),
+        _ if rows.iter().any(|row| row.has(Kind::TreeDiffers)) => ("diverged", 1),
+        _ if rows.iter().any(|row| row.findings.iter().any(Finding::is_error)) => ("degraded", 1),
         _ if rows.iter().any(|row| row.is_unasked() || !row.unchecked.is_empty()) => {
             ("degraded", 1)
         }
@@ -264,6 +312,11 @@ mod tests {
         let looking = || row(Mode::NotServing, 0);
 
         assert_eq!(assess(&[looking(), behind_tls(), behind_tls()], true), ("degraded", 1));
+        assert_eq!(
+            assess(&[row(Mode::Down, 0), behind_tls(), behind_tls()], true),
+            ("degraded", 1)
+        );
+        assert_eq!(assess(&[behind_tls()], false), ("unreachable", 125));
         assert_eq!(assess(&[looking(), looking(), behind_tls()], true), ("unavailable", 3));
     }
 

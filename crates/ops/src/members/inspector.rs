@@ -1,5 +1,6 @@
 //! Queries one server, with a four-letter word or a short session.
 
+use std::cell::Cell;
 use std::io;
 use std::time::Duration;
 
@@ -26,8 +27,10 @@ const NOT_ALLOWED: &str = "is not executed because it is not in the whitelist.";
 /// Why a server gave no result for a four-letter word.
 #[derive(Debug)]
 pub enum WordError {
-    /// The server accepts no connection, or is silent.
+    /// The server accepts no connection.
     Unreachable(String),
+    /// It has accepted the connection, and not answered in time. It may be slow, or paused.
+    Silent(String),
     /// Something listens, but the exchange has failed. That shows nothing about the server.
     Unanswered(String),
     /// The port serves only TLS, and this client has none.
@@ -41,7 +44,9 @@ pub enum WordError {
 impl std::fmt::Display for WordError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            WordError::Unreachable(reason) | WordError::Unanswered(reason) => reason,
+            WordError::Unreachable(reason)
+            | WordError::Silent(reason)
+            | WordError::Unanswered(reason) => reason,
             WordError::NeedsTls => NEEDS_TLS,
             WordError::NotServing => "the server runs, but is starting or has no quorum",
             WordError::NotAllowed => "the word is not enabled; add it to 4lw.commands.whitelist",
@@ -56,7 +61,10 @@ impl WordError {
         match self {
             WordError::Unreachable(_) => Mode::Down,
             WordError::NotServing => Mode::NotServing,
-            WordError::Unanswered(_) | WordError::NeedsTls | WordError::NotAllowed => Mode::Unknown,
+            WordError::Silent(_)
+            | WordError::Unanswered(_)
+            | WordError::NeedsTls
+            | WordError::NotAllowed => Mode::Unknown,
         }
     }
 }
@@ -166,6 +174,7 @@ impl Inspector {
         let bytes_max = self.response_bytes_max;
         let local = self.settings.local_member(std::slice::from_ref(server));
 
+        let is_connected = Cell::new(false);
         let exchange = async {
             let mut stream: Box<dyn Transport> = match (local, security.tls()) {
                 (Some(member), _) => member.connect().await?,
@@ -175,6 +184,7 @@ impl Inspector {
                 ),
             };
 
+            is_connected.set(true);
             stream.write_all(request).await?;
             stream.flush().await?;
             let mut response = Vec::new();
@@ -203,9 +213,9 @@ impl Inspector {
             return Err(WordError::NeedsTls);
         }
 
+        let late = if is_connected.get() { WordError::Silent } else { WordError::Unreachable };
         let seconds = timeout.as_secs();
-        let response = response
-            .map_err(|_| WordError::Unreachable(format!("no response within {seconds} s")))??;
+        let response = response.map_err(|_| late(format!("no response within {seconds} s")))??;
         if response.len() as u64 == bytes_max {
             let mebibytes = bytes_max >> 20;
             return Err(WordError::Unanswered(format!("the response exceeds {mebibytes} MiB")));

@@ -12,6 +12,7 @@ mod tls_port;
 mod votes;
 
 pub use cache::MemberCache;
+pub(crate) use discovery::KnownSeeds;
 pub use discovery::{Members, guess_client, low_byte, server_id_byte};
 pub use divergence::{Divergences, Probe};
 pub use formats::srvr::Mode;

@@ -28,6 +28,12 @@ impl FileId {
         }
     }
 
+    /// False if the two files are known to be on different devices.
+    #[must_use]
+    pub fn may_share_device(self, other: FileId) -> bool {
+        self.device == other.device
+    }
+
     /// Identifies the file at a path, after symbolic links.
     ///
     /// # Errors

@@ -196,8 +196,12 @@ pub fn used_bytes(metadata: &Metadata) -> u64 {
 #[must_use]
 pub fn free_and_total_bytes(dir: &Path) -> Option<[u64; 2]> {
     let space = cfg_select! {
-        unix => rustix::fs::statvfs(dir)
-            .map(|it| [it.f_bavail, it.f_blocks].map(|blocks| blocks.saturating_mul(it.f_frsize))),
+        unix => rustix::fs::statvfs(dir).map(|it| {
+            // Free blocks are of no use without an inode for a new file.
+            let lacks_inodes = it.f_files > 0 && it.f_favail == 0;
+            let free = if lacks_inodes { 0 } else { it.f_bavail };
+            [free, it.f_blocks].map(|blocks| blocks.saturating_mul(it.f_frsize))
+        }),
         _ => fs4::statvfs(dir).map(|it| [it.available_space(), it.total_space()]),
     };
     space.ok().filter(|[_, total]| *total > 0)
@@ -215,6 +219,14 @@ pub fn check_writable(dir: &Path) -> io::Result<()> {
         }
         _ => tempfile::tempfile_in(dir).map(drop),
     }
+}
+
+/// Checks that this user can store `bytes` in a directory, with a file that has no name there.
+///
+/// # Errors
+/// Returns the reason why not.
+pub fn check_room(dir: &Path, bytes: usize) -> io::Result<()> {
+    write_all_at(&tempfile::tempfile_in(dir)?, &vec![0; bytes], 0)
 }
 
 /// The user who owns a file; 0 on Windows.

@@ -15,10 +15,14 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "ZOO.CFG")]
     config: Option<String>,
 
-    /// List the changes since earlier releases and the differences from Apache ZooKeeper, even
-    /// without a sign that either has run here.
+    /// Print every detail, with the changes since earlier releases and the differences from Apache
+    /// ZooKeeper.
     #[arg(long)]
     all: bool,
+
+    /// Print the verdict and each check as JSON.
+    #[arg(long)]
+    json: bool,
 
     /// The arguments of `rookeeper server`: a zoo.cfg file and any -Dname=value properties.
     #[arg(
@@ -35,8 +39,9 @@ pub(super) struct Request {
     /// The arguments of `rookeeper server`.
     pub(super) words: Vec<String>,
     /// The configuration file among them.
-    pub(super) file: Option<PathBuf>,
+    file: Option<PathBuf>,
     pub(super) shows_all: bool,
+    pub(super) prints_json: bool,
 }
 
 impl Request {
@@ -44,7 +49,8 @@ impl Request {
         // clap leaves the options after the first property or operand in `words`.
         let mut words = arguments.words.clone();
         let shows_all = arguments.all || words.iter().any(|it| it == "--all");
-        words.retain(|it| it != "--all");
+        let prints_json = arguments.json || words.iter().any(|it| it == "--json");
+        words.retain(|it| it != "--all" && it != "--json");
 
         let config = take_config(arguments.config.as_deref(), &mut words)
             .map_err(|error| usage_error(&error.text))?;
@@ -68,12 +74,17 @@ impl Request {
             }
             _ => return Err(usage_error("name one configuration file")),
         };
-        Ok(Request { words, file, shows_all })
+        Ok(Request { words, file, shows_all, prints_json })
+    }
+
+    /// True if the configuration is a file, and not a pipe.
+    pub(super) fn can_read_again(&self) -> bool {
+        self.file.as_ref().is_some_and(|file| file.is_file())
     }
 }
 
 /// Ends the text with the usage of `doctor`, in place of that of the server.
 fn usage_error(text: &str) -> CommandError {
     CommandError::usage(command::secrets::hide(text.trim_end_matches(USAGE).trim_end()))
-        .with_line("Usage: rookeeper doctor [--all] [-Dname=value ...] --config ZOO.CFG")
+        .with_line("Usage: rookeeper doctor [--all] [--json] [-Dname=value ...] --config ZOO.CFG")
 }

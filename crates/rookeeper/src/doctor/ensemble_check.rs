@@ -1,14 +1,17 @@
 //! What `rookeeper doctor` learns from the running members.
 
 use command::Suggestion;
+use formats::finding::{Finding, Kind, Severity};
 use ops::members::{Divergences, Mode, Row, WordError, parse_release};
 
-const OLD_MEMBER: &str = "! while a member runs ZooKeeper 3.4, or you may go back to it, avoid \
-    container and TTL znodes and reconfig; a leader refuses them only once it has heard from such \
-    a member (C-221)";
+use super::report::Check;
 
-const TOO_OLD: &str = "  error: ZooKeeper before 3.4.6 cannot hold an election with Rookeeper; \
-    first upgrade every member to 3.4.14, or stop all members and switch them together";
+const OLD_MEMBER: &str = "a member runs ZooKeeper 3.4; while one does, or you may go back to it, \
+    avoid container and TTL znodes and reconfig; a leader refuses them only once it has heard from \
+    such a member (C-221)";
+
+const TOO_OLD: &str = "ZooKeeper before 3.4.6 cannot hold an election with Rookeeper; first upgrade \
+    every member to 3.4.14, or stop all members and switch them together";
 
 const MAY_BE_TOO_OLD: &str = "whether Rookeeper could join: a member runs ZooKeeper before 3.4.6, \
     and if the others do too, it never will; first run `rookeeper 4lw srvr --server HOST:PORT` for \
@@ -31,42 +34,52 @@ fn is_before_3_4_6(version: &str) -> bool {
     parse_release(version).is_some_and(|release| release < [3, 4, 6])
 }
 
+/// A running server's error fails `doctor` only if it endangers a member that serves, or keeps out
+/// the one that asks. The rest is for `status`, and is a note here.
+pub(super) fn weigh(finding: Finding, is_own: bool) -> Finding {
+    let is_others_obstacle = !is_own && finding.is(Kind::KeptOut);
+    let fails = finding.endangers_member() && !is_others_obstacle;
+    let severity = if fails { finding.severity } else { finding.severity.max(Severity::Note) };
+    Finding { severity, ..finding }
+}
+
 /// The versions, the quorum and the trees of the members.
-#[derive(Default)]
 pub(super) struct EnsembleCheck {
-    /// The lines to print. They contain text from other servers.
-    pub(super) lines: Vec<String>,
-    /// True if trees differ, a member is too old or low on memory, or the one that asks runs and is
-    /// kept out.
-    pub(super) has_errors: bool,
+    pub(super) check: Check,
     /// True if a member runs Apache ZooKeeper.
     pub(super) has_java: bool,
     /// The newest release that a Java member runs.
     pub(super) java_release: Option<Release>,
-    /// What could not be checked, each with the reason and a way to check it.
-    pub(super) unchecked: Vec<String>,
 }
 
 impl EnsembleCheck {
+    pub(super) fn empty(check: Check) -> Self {
+        EnsembleCheck { check, has_java: false, java_release: None }
+    }
+
     /// Judges the members for server `id`. `found` shows equal trees only if `has_digests`.
     pub(super) fn new(rows: &[Row], found: &Divergences, id: i64, has_digests: bool) -> Self {
-        let mut check = EnsembleCheck {
+        let mut result = EnsembleCheck {
+            check: Check::new("ensemble", "ensemble"),
             has_java: rows.iter().any(|row| row.srvr.version.is_some() && !row.srvr.is_rookeeper()),
             java_release: rows.iter().filter_map(java_release).max(),
-            ..EnsembleCheck::default()
         };
-        rows.iter().for_each(|row| check.add_member(row, row.id == Some(id)));
-        check.add_trees(rows, |row| has_digests && found.is_equal(row));
+        rows.iter().for_each(|row| result.add_member(row, row.id == Some(id)));
+        result.add_trees(rows, |row| has_digests && found.is_equal(row));
         if rows.iter().any(|row| row.srvr.is_3_4()) {
-            check.lines.push(OLD_MEMBER.into());
+            result.add(Finding::of_message(Kind::Compatibility, OLD_MEMBER));
         }
 
         let has_too_old =
             rows.iter().any(|it| it.srvr.version.as_deref().is_some_and(is_before_3_4_6));
         if has_too_old && rows.iter().any(|it| it.id != Some(id) && it.srvr.version.is_none()) {
-            check.unchecked.push(MAY_BE_TOO_OLD.into());
+            result.add(Finding::of_message(Kind::NotChecked, MAY_BE_TOO_OLD));
         }
-        check
+        result
+    }
+
+    fn add(&mut self, finding: Finding) {
+        self.check.findings.push(finding);
     }
 
     fn add_silent_member(&mut self, row: &Row, name: &str, is_own: bool) {
@@ -76,14 +89,17 @@ impl EnsembleCheck {
             None => "it has no known plaintext port".to_owned(),
         };
         let mode = row.srvr.mode.name();
-        self.lines.push(match row.witness {
+        self.check.fact(match row.witness {
             Some(witness) => format!("{name}: {mode}, as server {witness} reports"),
-            None => format!("- {name}: {mode}: {cause}"),
+            None => format!("{name}: {mode}"),
         });
 
         // The files of a stopped server tell all about it.
         if !(is_own && row.srvr.mode == Mode::Down) {
-            self.unchecked.push(format!("the release, state and tree of {name}: {cause}; {ASK}"));
+            self.add(Finding::unchecked(
+                format!("the release, state and tree of {name}: {cause}"),
+                ASK,
+            ));
         }
     }
 
@@ -95,63 +111,56 @@ impl EnsembleCheck {
             return self.add_silent_member(row, &name, is_own);
         }
 
-        self.unchecked.extend(row.unchecked.iter().map(|point| format!("{name}: {point}")));
-        if *mode == Mode::NotServing && !is_own {
-            self.unchecked
-                .push(format!("the release and tree of {name}; try again once it serves"));
-        }
-
         let version = row.srvr.version.as_ref().and_then(|it| it.split(',').next());
         let version = version.map(|it| format!(", version {it}")).unwrap_or_default();
-        self.lines.push(format!("{name}: {}{version}", mode.name()));
-        let is_error = row.divergence.is_some()
-            || row.report.low_memory.is_some()
-            || is_own && row.report.obstacle.is_some();
-        let mark = if is_error { "error:" } else { "!" };
-        self.lines.extend(row.problems().map(|problem| format!("  {mark} {problem}")));
-        self.has_errors |= is_error;
+        self.check.fact(format!("{name}: {}{version}", mode.name()));
+
+        let findings = row.findings.iter().map(|finding| weigh(finding.clone(), is_own));
+        let unanswered = row.unchecked.iter().map(|it| Finding::of_message(Kind::NotChecked, it));
+        self.check.findings.extend(findings.chain(unanswered).map(|it| it.at(&name)));
+        if *mode == Mode::NotServing && !is_own {
+            let subject = format!("the release and tree of {name}");
+            self.add(Finding::unchecked(subject, "try again once it serves"));
+        }
 
         // Rookeeper replaces the server that asks, so that one's release does not matter.
         if !is_own && row.srvr.version.as_deref().is_some_and(is_before_3_4_6) {
-            self.lines.push(TOO_OLD.into());
-            self.has_errors = true;
+            self.add(Finding::of_message(Kind::MemberTooOld, TOO_OLD).at(&name));
         }
     }
 
     fn add_trees(&mut self, rows: &[Row], is_equal: impl Fn(&Row) -> bool) {
         let mut serving: Vec<_> = rows.iter().filter(|row| row.srvr.mode.is_member()).collect();
         if serving.is_empty() {
-            return self.lines.push("- no quorum was found, so no trees were compared".into());
+            return self.check.fact("no quorum was found, so no trees were compared");
         }
         let counts = format!("{} of {}", serving.len(), rows.len());
         if rows.iter().any(|row| row.srvr.mode == Mode::Unknown) {
-            self.lines.push(format!("{counts} are known to serve"));
+            self.check.fact(format!("{counts} are known to serve"));
         } else {
-            self.lines.push(format!("there is a quorum: {counts} serve"));
+            self.check.fact(format!("there is a quorum: {counts} serve"));
         }
 
         serving.retain(|row| !row.is_unasked());
         serving.sort_by_key(|row| row.srvr.mode != Mode::Leader);
         let Some((first, others)) = serving.split_first() else { return };
-        for row in others.iter().filter(|row| row.divergence.is_none()) {
+        for row in others.iter().filter(|row| !row.has(Kind::TreeDiffers)) {
             let [one, other] = [first, row].map(|it| it.id.unwrap_or_default());
-            let [from, to] = [first, row].map(|it| it.address.as_deref().unwrap_or_default());
+            let trees = format!("the trees of servers {one} and {other}");
             if is_equal(row) {
-                self.lines
-                    .push(format!("the trees of servers {one} and {other} are equal, by digest"));
+                self.check.fact(format!("{trees} are equal, by digest"));
                 continue;
             }
 
+            let [from, to] = [first, row].map(|it| it.address.as_deref().unwrap_or_default());
             let diff = Suggestion::new("rookeeper diff / /").args([
                 "--server",
                 from,
                 "--right-server",
                 to,
             ]);
-            self.unchecked.push(format!(
-                "the trees of servers {one} and {other}: their digests cannot be compared; run \
-                 `{diff}`, with --auth if needed"
-            ));
+            let subject = format!("{trees}: their digests cannot be compared");
+            self.add(Finding::unchecked(subject, format!("run `{diff}`, with --auth if needed")));
         }
     }
 }
@@ -167,9 +176,13 @@ mod tests {
         rows[0].srvr.mode = Mode::Follower;
         rows[0].srvr.version = Some("3.4.5".into());
 
-        let check = EnsembleCheck::new(&rows, &Divergences::default(), 1, true);
-        assert_eq!(check.unchecked.last().unwrap(), MAY_BE_TOO_OLD);
-        assert!(!check.has_errors && !check.lines.concat().contains("there is a quorum"));
+        let Check { facts, findings, .. } =
+            EnsembleCheck::new(&rows, &Divergences::default(), 1, true).check;
+        assert_eq!(findings.last(), Some(&Finding::of_message(Kind::NotChecked, MAY_BE_TOO_OLD)));
+        assert!(
+            !findings.iter().any(Finding::is_error)
+                && !facts.concat().contains("there is a quorum")
+        );
     }
 
     #[test]
@@ -186,12 +199,16 @@ mod tests {
             ("unknown", false),
         ] {
             row.srvr.version = Some(version.into());
-            let mut check = EnsembleCheck::default();
-            check.add_member(&row, true);
-            assert!(!check.has_errors, "{version}");
+            let mut result = EnsembleCheck::empty(Check::new("", ""));
+            result.add_member(&row, true);
+            assert_eq!(result.check.findings, [], "{version}");
 
-            check.add_member(&row, false);
-            assert_eq!(check.has_errors, is_too_old, "{version}");
+            result.add_member(&row, false);
+            assert_eq!(
+                result.check.findings.iter().any(Finding::is_error),
+                is_too_old,
+                "{version}"
+            );
         }
     }
 }

@@ -1,59 +1,95 @@
-//! The section of `doctor` that compares the settings with those of a running Java server.
+//! The checks of `doctor` for a migration: what changes when Rookeeper replaces a Java server.
 
 use std::io;
 use std::path::PathBuf;
 
 use cli::common::server_config::read_command_line;
-use command::outln;
 use config::{Charset, CommandLine, JavaComparison, JavaProcess, LogFormat, ServerConfig};
-use formats::escape::escape_field;
+use formats::finding::{Finding, Kind};
 use ops::members::parse_release;
 use platform::process::Process;
 use server::{DoctorReport, JmxRules};
 
 use super::ensemble_check::Release;
+use super::report::{Check, Report};
 
-/// Prints the section if a Java server uses the data.
-pub(super) fn print_lost_settings(
+const CARRY_OVER: &str = "if you need it, put a flag into SERVER_JVMFLAGS, or a key into zoo.cfg";
+
+/// What later checks need to know of the running Java server.
+pub(super) struct JavaServer {
+    pub(super) release: Option<Release>,
+    pub(super) charset: Option<Charset>,
+}
+
+/// Compares the settings and the ports with those of the Java server that uses the data, if one
+/// does.
+pub(super) fn compare(
     words: &[String],
     config: &ServerConfig,
-) -> Option<JavaComparison> {
+    report: &mut Report,
+) -> Option<JavaServer> {
     let java = JavaProcess::find(&config.dirs.options())?;
-    outln!("\nsettings of the running Java server, process {}", java.pid);
+    let title = format!("settings of the running Java server, process {}", java.pid);
+    let mut check = Check::new("java-server", title);
+
     let compared = read_command_line(words).and_then(|own| JavaComparison::new(&java, &own));
     let unknown = |gap| JavaComparison { gaps: vec![gap], ..JavaComparison::default() };
-    let mut compared = compared.unwrap_or_else(|error| unknown(error.to_string()));
-
+    let JavaComparison { lost, mut gaps, unknown_protections, charset } =
+        compared.unwrap_or_else(|error| unknown(error.to_string()));
     let ports = PortChanges::find(java, config).unwrap_or_else(|error| {
-        compared.gaps.push(format!("cannot list its ports ({error}); run doctor as its user"));
+        gaps.push(format!("cannot list its ports ({error}); run doctor as its user"));
         PortChanges::default()
     });
 
-    let JavaComparison { lost, gaps, unknown_protections, .. } = &compared;
-    let is_complete =
-        gaps.is_empty() && unknown_protections.is_empty() && config.unknown_protections.is_empty();
-    if !is_complete {
-        outln!("  ! not fully compared; see the end of this report");
-    }
-    for setting in lost {
-        let mark = if setting.is_protection { "error:" } else { "!" };
-        outln!("  {mark} {}", escape_field(&setting.text));
-    }
+    // The check of the configuration has named those that both servers have.
+    let own = &config.unknown_protections;
+    let only_of_java =
+        unknown_protections.iter().filter(|it| !own.iter().any(|own| own.key == it.key));
+    gaps.extend(only_of_java.map(ToString::to_string));
 
-    if !lost.is_empty() {
-        outln!("  Put the flags that you need into SERVER_JVMFLAGS, and the keys into zoo.cfg.");
-    } else if is_complete && ports.closing.is_empty() && ports.opening.is_empty() {
-        outln!("  all carry over");
-    } else if is_complete {
-        outln!("  the properties and keys carry over, but not these ports");
-    }
-    ports.print();
-
+    check.fact(match (lost.len(), gaps.is_empty() && own.is_empty()) {
+        (0, false) => "not fully compared".to_owned(),
+        (0, true) if ports.closing.is_empty() && ports.opening.is_empty() => {
+            "all carry over".to_owned()
+        }
+        (0, true) => "the properties and keys carry over, but not the ports".to_owned(),
+        (count, _) => format!("settings that would be lost: {count}"),
+    });
     let is_advised = config.notices.iter().any(|notice| notice.text.ends_with(LogFormat::ADVICE));
     if config.log_format == LogFormat::Text && !is_advised {
-        outln!("  - {}", LogFormat::ADVICE);
+        check.fact(format!("- {}", LogFormat::ADVICE));
     }
-    Some(compared)
+
+    for setting in lost {
+        let kind = if setting.is_protection { Kind::ProtectionLost } else { Kind::SettingLost };
+        check.findings.push(Finding::new(kind, setting.text, CARRY_OVER));
+    }
+    check.findings.extend(ports.findings());
+    let unchecked = gaps.iter().map(|gap| Finding::of_message(Kind::NotChecked, gap));
+    check.findings.extend(unchecked.map(|it| it.at("settings of the Java server")));
+
+    report.add(check);
+    Some(JavaServer { release: find_release(java), charset })
+}
+
+/// The differences need no action by themselves, so only their number is shown by default.
+pub(super) fn list_differences(data: &DoctorReport, is_migration: bool, shows_all: bool) -> Check {
+    let mut check = Check::new("differences", "differences from Apache ZooKeeper");
+    if is_migration && !data.differences.is_empty() {
+        check.details.extend(data.differences.iter().map(|line| format!("- {line}")));
+        if !shows_all {
+            let count = data.differences.len();
+            check.fact(format!("those that apply to this server: {count}; --all lists them"));
+        }
+    }
+    check
+}
+
+pub(super) fn list_newer_defaults(config: &ServerConfig) -> Check {
+    let mut check =
+        Check::new("newer-defaults", "defaults that differ from ZooKeeper 3.10 (C-234)");
+    check.facts.extend(config.newer_defaults.iter().map(|line| format!("- {line}")));
+    check
 }
 
 /// The ports on which only one of the two servers listens.
@@ -87,25 +123,25 @@ impl PortChanges {
         })
     }
 
-    fn print(&self) {
-        for port in &self.opening {
-            outln!("  ! port {port} will open: Rookeeper would listen on it, and Java does not");
-        }
-        for port in &self.closing {
-            outln!("  ! port {port} will close: Java listens on it, and Rookeeper would not");
-        }
-        if !self.closing.is_empty() {
-            outln!(
-                "  Check what uses these ports. With JMX on, a JVM also listens on random ones."
-            );
-        }
+    fn findings(&self) -> impl Iterator<Item = Finding> {
+        let opening = self.opening.iter().map(|port| {
+            let problem =
+                format!("port {port} will open: Rookeeper would listen on it, and Java does not");
+            Finding::new(Kind::PortChanges, problem, "turn it off, or check the firewall")
+        });
+        let closing = self.closing.iter().map(|port| {
+            let problem =
+                format!("port {port} will close: Java listens on it, and Rookeeper would not");
+            let remedy = "check what uses it; with JMX on, a JVM also listens on random ports";
+            Finding::new(Kind::PortChanges, problem, remedy)
+        });
+        opening.chain(closing)
     }
 }
 
 /// The release in the name of the jar that the Java server has open. A server that serves only TLS
 /// would not tell `doctor` its version.
-pub(super) fn find_release(config: &ServerConfig) -> Option<Release> {
-    let java = JavaProcess::find(&config.dirs.options())?;
+fn find_release(java: JavaProcess) -> Option<Release> {
     let release = |file: &PathBuf| {
         let name = file.file_name()?.to_str()?;
         parse_release(name.strip_prefix("zookeeper-")?.strip_suffix(".jar")?)
@@ -119,30 +155,26 @@ pub(super) fn check_charset(
     words: &[String],
     of_java: Option<Charset>,
     is_migration: bool,
-    report: &mut DoctorReport,
-    unchecked: &mut Vec<String>,
-) {
+    data: &DoctorReport,
+) -> Option<Finding> {
     let of_flags = |line: Result<CommandLine, _>| Charset::of_flags(&line.ok()?);
     let is_confirmed = of_flags(CommandLine::read(words, |_| None)).is_some_and(|it| it.is_utf8);
-    if is_confirmed || !report.has_digest_logins {
-        return;
+    if is_confirmed || !data.has_digest_logins {
+        return None;
     }
 
     let Some(Charset { source, is_utf8 }) = of_java.or(of_flags(read_command_line(words))) else {
-        let note = "the charset of digest logins: no Java server runs; if one has hashed logins that \
-                    are not ASCII in another charset than UTF-8, they get NoAuth; rule that out \
-                    with -Dfile.encoding=UTF-8 (C-222)";
-        unchecked.extend(is_migration.then(|| note.to_owned()));
-        return;
+        let subject = "the charset of digest logins: no Java server runs";
+        let remedy = "if one has hashed logins that are not ASCII in another charset than UTF-8, they \
+                      get NoAuth; rule that out with -Dfile.encoding=UTF-8 (C-222)";
+        return is_migration.then(|| Finding::unchecked(subject, remedy));
     };
-    if is_utf8 {
-        return;
-    }
 
-    report.problems.push(format!(
-        "Java reads digest logins by {}, and Rookeeper as UTF-8, so a user or password that is not \
-         ASCII would get NoAuth; first add an ASCII login to the ACLs of such a client, and switch \
-         to it; once all are ASCII, run `rookeeper doctor -Dfile.encoding=UTF-8 zoo.cfg` (C-222)",
-        escape_field(&source)
-    ));
+    let problem = format!(
+        "Java reads digest logins by {source}, and Rookeeper as UTF-8, so a user or password that is \
+         not ASCII would get NoAuth"
+    );
+    let remedy = "first add an ASCII login to the ACLs of such a client, and switch to it; once all are \
+                  ASCII, run `rookeeper doctor -Dfile.encoding=UTF-8 zoo.cfg` (C-222)";
+    (!is_utf8).then(|| Finding::new(Kind::LoginCharset, problem, remedy))
 }

@@ -5,65 +5,80 @@ use std::time::Duration;
 use cli::common::connection::ConnectionOptions;
 use cli::common::local::connect_to_member;
 use cli::common::runtime::block_on;
-use command::{CommandResult, outln};
+use command::CommandResult;
 use config::ServerConfig;
-use formats::escape::escape_field;
+use formats::finding::{Finding, Kind};
 use ops::members::{Inspector, Members, Probe, Row};
 use rookeeper_client::Server;
 use server::{DataDirectory, DoctorReport};
 
-use super::ensemble_check::{EnsembleCheck, java_release};
+use super::ensemble_check::{EnsembleCheck, java_release, weigh};
+use super::report::Check;
 
 /// How long one server may take for one request.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Prints the section for a member. A standalone server has none, and adds its problems to `data`.
+/// Asks the members, or a standalone server that runs. `known` are the findings in this server's
+/// files.
 pub(super) fn check_members(
     config: &ServerConfig,
-    data: &mut DoctorReport,
+    data: &DoctorReport,
+    known: &[Finding],
 ) -> CommandResult<EnsembleCheck> {
-    let Some(ensemble) = &config.ensemble else { return check_standalone(config, data) };
-    outln!("\nensemble");
+    let Some(ensemble) = &config.ensemble else { return check_standalone(config, data, known) };
 
     let (mut inspector, own) = reach_own_server(config)?;
     inspector.ignores_java_digests = !data.has_portable_digest;
     let list = ensemble.membership.committed.to_text();
-    let check = block_on(async {
+    block_on(async {
         let members = inspector.locate_listed(&list, ensemble.my_id, &own).await;
-        let mut rows = inspector.survey(&members).await;
+        let mut rows = inspector.survey_anew(&members).await;
         let found = inspector.find_divergences(&rows, Probe::UnlessEqual).await;
         found.mark(&mut rows);
-        Ok(EnsembleCheck::new(&rows, &found, ensemble.my_id, config.features.digest))
-    })?;
 
-    check.lines.iter().for_each(|line| outln!("  {}", escape_field(line)));
-    Ok(check)
+        rows.iter_mut().for_each(|row| drop_known(row, known, Some(ensemble.my_id)));
+        Ok(EnsembleCheck::new(&rows, &found, ensemble.my_id, config.features.digest))
+    })
 }
 
 fn check_standalone(
     config: &ServerConfig,
-    data: &mut DoctorReport,
+    data: &DoctorReport,
+    known: &[Finding],
 ) -> CommandResult<EnsembleCheck> {
+    let mut result = EnsembleCheck::empty(Check::new("running-server", "the running server"));
     if !data.is_running {
-        return Ok(EnsembleCheck::default());
+        return Ok(result);
     }
 
-    let row = ask_own_server(config)?;
-    let java_release = java_release(&row);
-    let Row { report, failure, unchecked, .. } = row;
-    data.problems
-        .extend(report.low_memory.map(|it| format!("the server runs, and {}", escape_field(&it))));
+    let mut row = ask_own_server(config)?;
+    drop_known(&mut row, known, None);
+    result.java_release = java_release(&row);
 
-    let points =
-        failure.map(|it| format!("{it}; see `rookeeper status`")).into_iter().chain(unchecked);
-    let unchecked = points.map(|point| format!("the running server: {point}")).collect();
-    Ok(EnsembleCheck { unchecked, java_release, ..EnsembleCheck::default() })
+    let failure =
+        row.failure.map(|it| Finding::unchecked(it.to_string(), "see `rookeeper status`"));
+    let unanswered = row.unchecked.iter().map(|it| Finding::of_message(Kind::NotChecked, it));
+    let findings =
+        row.findings.into_iter().map(|it| weigh(it, true)).chain(failure).chain(unanswered);
+    result.check.findings.extend(findings.map(|it| it.at("the running server")));
+    Ok(result)
 }
 
-/// True if this very build is known to serve the data, so that no upgrade lies ahead.
+/// Removes what the files have shown too. All members have the same counters, for example.
+fn drop_known(row: &mut Row, known: &[Finding], own_id: Option<i64>) {
+    let is_own = row.id == own_id;
+    row.findings.retain(|finding| {
+        // A running member knows more about what keeps it out than its files do.
+        let is_shown = |it: &Finding| it.id == finding.id && !it.is(Kind::KeptOut);
+        let is_shared = finding.is(Kind::CounterHigh) || finding.is(Kind::CounterExhausted);
+        !((is_own || is_shared) && known.iter().any(is_shown))
+    });
+}
+
+/// True if this release is known to have served the data last, so that no upgrade lies ahead.
 pub(super) fn is_up_to_date(config: &ServerConfig) -> CommandResult<bool> {
     if !DataDirectory::is_in_use(&config.dirs.options()) {
-        return Ok(false);
+        return Ok(DataDirectory::was_left_by_this_release(&config.dirs.options()));
     }
 
     let build = server::version::full_version().split(',').next();
@@ -72,7 +87,7 @@ pub(super) fn is_up_to_date(config: &ServerConfig) -> CommandResult<bool> {
 
 fn ask_own_server(config: &ServerConfig) -> CommandResult<Row> {
     let (inspector, own) = reach_own_server(config)?;
-    block_on(async { Ok(inspector.survey(&Members::single(own)).await.remove(0)) })
+    block_on(async { Ok(inspector.survey_anew(&Members::single(own)).await.remove(0)) })
 }
 
 /// Prefers the local socket, which needs no TLS.

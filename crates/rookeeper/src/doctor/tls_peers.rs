@@ -4,11 +4,9 @@
 
 use std::net::IpAddr;
 
+use formats::finding::{Finding, Kind};
 use tls::rustls::version::TLS12;
 use tls::{CertificateInfo, Context, NameCheck, NamePolicy, Purpose, Side};
-
-/// Whether it is an error, and its text.
-type Finding = (bool, String);
 
 /// The certificates that this server can present on `side`.
 pub(super) fn leaves(context: &Context, side: Side) -> Vec<CertificateInfo> {
@@ -29,11 +27,7 @@ fn of_both_sides<T: PartialEq>(of_side: impl Fn(Side) -> Vec<T>) -> Vec<T> {
 }
 
 /// `hosts` are those of this member's `server.N` line.
-pub(super) fn predict(
-    context: &Context,
-    hosts: &[&str],
-    unchecked: &mut Vec<String>,
-) -> Vec<Finding> {
+pub(super) fn predict(context: &Context, hosts: &[&str]) -> Vec<Finding> {
     let settings = context.settings();
     let chains = of_both_sides(|side| context.key_chains(side));
     let is_quorum = settings.purpose == Purpose::Quorum;
@@ -43,7 +37,7 @@ pub(super) fn predict(
     let is_wildcard = |host: &str| host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
     for host in hosts.iter().filter(|host| !is_wildcard(host)) {
         if is_quorum {
-            findings.extend(check_member(context, host, unchecked));
+            findings.extend(check_member(context, host));
         } else if !leaves(context, Side::Server).iter().any(|leaf| leaf.matches_host(host)) {
             warnings.push(format!("no certificate names {host}, so peers that check it may fail"));
         }
@@ -90,12 +84,12 @@ pub(super) fn predict(
         }
     }
 
-    findings.extend(warnings.into_iter().map(|text| (false, text)));
+    findings.extend(warnings.iter().map(|text| Finding::of_message(Kind::SecuritySetting, text)));
     findings
 }
 
 /// Runs the checks of the members that dial `host`, and of those that it dials.
-fn check_member(context: &Context, host: &str, unchecked: &mut Vec<String>) -> Vec<Finding> {
+fn check_member(context: &Context, host: &str) -> Vec<Finding> {
     let settings = context.settings();
     if settings.server_names == NamePolicy::Ignore {
         return Vec::new();
@@ -123,19 +117,23 @@ fn check_member(context: &Context, host: &str, unchecked: &mut Vec<String>) -> V
 
         let leaves = leaves(context, side);
         let results = checks.iter().flat_map(|check| leaves.iter().map(|leaf| check.verify(leaf)));
-        let text = match results.reduce(Result::or) {
+        let kind = if is_error { Kind::CertificateName } else { Kind::SecuritySetting };
+        findings.push(match results.reduce(Result::or) {
             Some(Ok(())) => continue,
-            Some(Err(cause)) => format!(
-                "connections {direction} this member {outcome}, because of its certificate: \
-                 {cause}; issue one with its name and address, or set \
-                 ssl.quorum.hostnameVerification=false on all members"
+            Some(Err(cause)) => Finding::new(
+                kind,
+                format!(
+                    "connections {direction} this member {outcome}, because of its certificate: \
+                     {cause}"
+                ),
+                "issue one with its name and address, or set ssl.quorum.hostnameVerification=false on \
+                 all members",
             ),
-            None => {
-                unchecked.push(format!("the address in the certificate: {host} does not resolve; try again once it does"));
-                continue;
-            }
-        };
-        findings.push((is_error, text));
+            None => Finding::unchecked(
+                format!("the address in the certificate: {host} does not resolve"),
+                "try again once it does",
+            ),
+        });
     }
     findings
 }

@@ -2,6 +2,7 @@
 //! without a quorum.
 
 use base::ServerId;
+use formats::finding::Kind;
 use node::ServerMode;
 use storage::DiskSpace;
 
@@ -27,6 +28,7 @@ pub(super) fn own_gauges(status: Option<&StatusCollector>) -> Vec<Family> {
     let mut families = vec![OwnMetric::ServerState.family(states)];
 
     if let Some(status) = status {
+        families.push(findings(status));
         families.extend(replication(&status.driver));
         families.extend(memory(&status.driver));
         families.extend(disk_space(&status.driver));
@@ -43,6 +45,14 @@ pub(super) fn own_gauges(status: Option<&StatusCollector>) -> Vec<Family> {
 
 fn gauge(value: usize) -> Sample {
     Sample::Gauge(approximate(value as u64))
+}
+
+fn findings(status: &StatusCollector) -> Family {
+    let findings = status.health.findings();
+    OwnMetric::Finding.family(Kind::of_server().map(|kind| {
+        let is_found = findings.iter().any(|finding| finding.is(kind));
+        ([kind.id().to_owned(), kind.severity().name().to_owned()], gauge(is_found.into()))
+    }))
 }
 
 fn by_kind(all: &[(impl ToString, Rates)]) -> impl Iterator<Item = ([String; 2], Sample)> {

@@ -21,6 +21,7 @@ use crate::admin::history_start::HistoryStartCache;
 use crate::config::Whitelist;
 use crate::driver::membership::MembershipView;
 use crate::driver::{Driver, DriverState};
+use crate::health::Health;
 use crate::memory::MemoryBudget;
 use crate::metrics::{
     BusiestView, ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota,
@@ -47,6 +48,7 @@ pub(crate) type StatusSlot = OnceLock<Arc<StatusCollector>>;
 pub(crate) struct StatusCollector {
     pub(crate) driver: Arc<Driver>,
     pub(crate) services: Arc<Services>,
+    pub(crate) health: Arc<Health>,
     pub(crate) whitelist: Whitelist,
     /// The settings at the start.
     pub(crate) conf: ConfView,

@@ -14,7 +14,7 @@ use node::{
 use wire::OpCode;
 
 use crate::admin::four_letter::{
-    Word, answer_slow_word, answer_word, explain_refusals, is_slow_word,
+    Word, answer_recheck, answer_slow_word, answer_word, is_slow_word, report_findings,
 };
 use crate::admin::status::StatusCollector;
 use crate::client::connection::{ConnectionContext, WorkerContext};
@@ -71,7 +71,7 @@ impl Host<'_> {
         let mut answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
 
         if bytes.starts_with(Question::Cause.request()) && status.whitelist.allows(word) {
-            answer += &explain_refusals(status, address).to_string();
+            answer += &report_findings(status, address).to_string();
         }
 
         let trusts_loopback =
@@ -259,7 +259,14 @@ impl ConnectionHost for Host<'_> {
 
         self.on_event(ConnectionEvent::PacketReceived);
         if is_slow_word(status, word, &bytes[4..]) {
-            tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), word));
+            let answer = answer_slow_word(status.clone(), self.client.state.id, word);
+            tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), answer));
+            return WordMatch::Deferred;
+        }
+        if bytes.starts_with(Question::Recheck.request()) && status.whitelist.allows(word) {
+            let answer =
+                answer_recheck(status.clone(), self.client.state.id, self.client.peer.ip());
+            tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), answer));
             return WordMatch::Deferred;
         }
 
@@ -374,8 +381,12 @@ fn append_answer(client: &ConnectionHandle, recorder: &Recorder, answer: String)
 }
 
 /// The task that answers a slow word and closes its connection.
-async fn answer_later(status: Arc<StatusCollector>, client: Arc<ConnectionHandle>, word: Word) {
-    let answer = answer_slow_word(status.clone(), client.state.id, word).await;
+async fn answer_later(
+    status: Arc<StatusCollector>,
+    client: Arc<ConnectionHandle>,
+    answer: impl Future<Output = String>,
+) {
+    let answer = answer.await;
     status.driver.metrics.local(|recorder| append_answer(&client, recorder, answer));
     client.outbox.lock().close();
     client.waker.wake();

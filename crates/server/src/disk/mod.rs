@@ -6,7 +6,6 @@
 mod commit_delay;
 mod membership_files;
 pub(crate) mod purge;
-pub(crate) mod space;
 mod watermark_schedule;
 pub(crate) mod writers;
 

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 
 use crate::driver::jobs::{BackgroundJob, JobQueue};
 use crate::driver::membership::{MembershipView, log_awaited_quorum, log_pending};
+use crate::driver::probes::PeerProbes;
 use crate::driver::quorum_metrics::Transfers;
 use crate::driver::{Event, Message};
 use crate::memory::MemoryBudget;
@@ -44,6 +45,7 @@ pub(crate) struct PeerLinks {
     pub(crate) transfer: Arc<tokio::sync::Mutex<u64>>,
     pub(crate) diffs: Transfers,
     pub(crate) snaps: Transfers,
+    pub(crate) probes: PeerProbes,
 }
 
 impl PeerLinks {
@@ -70,6 +72,7 @@ impl PeerLinks {
             transfer: Arc::default(),
             diffs: Transfers::default(),
             snaps: Transfers::default(),
+            probes: PeerProbes::default(),
         }
     }
 

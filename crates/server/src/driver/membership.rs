@@ -33,6 +33,10 @@ impl MembershipView {
         self.configs().any(|config| config.contains(server))
     }
 
+    pub(crate) fn is_voter(&self, server: ServerId) -> bool {
+        self.configs().any(|config| config.is_voter(server))
+    }
+
     /// Takes over the core's new membership, and logs what has changed.
     pub(super) fn update(&mut self, me: ServerId, new: Membership) {
         let old = std::mem::replace(&mut self.membership, new);

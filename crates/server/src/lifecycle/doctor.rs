@@ -1,17 +1,22 @@
 //! The checks of `rookeeper doctor`: a dry run of startup and recovery that changes no file.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
 use base::Zxid;
 use engine::{quarantine_notice, read_identity};
+use formats::finding::{Finding, Kind};
 use node::zab::EnsembleId;
 use platform::file;
-use storage::{Case, DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress, Recovered};
+use storage::{
+    CREATE_DIRECTORY, Case, DataDirectory, Epochs, Error, Origin, OverlayDisk, Progress, Recovered,
+};
 
 use crate::clock::Clock;
 use crate::config::ServerConfig;
-use crate::disk::space::low_space_note;
+use crate::health::counters;
+use crate::health::disk::{DiskCheck, TreeSize, nearest};
 use crate::lifecycle::audit::probe_audit;
 use crate::lifecycle::differences::{self, DataFacts};
 use crate::lifecycle::ports::probe_ports;
@@ -19,6 +24,13 @@ use crate::lifecycle::recovery::check_database;
 use crate::lifecycle::settings::engine_settings;
 use crate::lifecycle::{ServerError, auth_gaps};
 use crate::net::tls::ServerTls;
+use crate::quorum::has_quorum_without_me;
+
+/// What a start writes at the least: a watermark, and the beginning of a log.
+const START_BYTES: usize = 16 << 10;
+
+const RESYNC: &str = "if `doctor` finds intact data on the other voters, restart this member, which \
+    then gets the leader's; if not, and it still runs, first save its tree with `rookeeper export`";
 
 /// The state that a server would recover from a data directory.
 #[derive(Clone, Debug)]
@@ -43,12 +55,9 @@ pub struct DoctorReport {
     pub epochs: Epochs,
     /// The committed id of the member's ensemble, if it has one.
     pub ensemble_id: Option<EnsembleId>,
-    /// Messages that the server would log at startup, one line each.
-    pub notes: Vec<String>,
-    /// The damage because of which a member would start without its data, and resync.
-    pub loss: Option<String>,
-    /// Reasons why the server would start, but not serve its clients as they expect.
-    pub problems: Vec<String>,
+    /// What is wrong with the data, its disk and the ports. With [`Kind::DataDamaged`], a member
+    /// would start without its data, and resync.
+    pub findings: Vec<Finding>,
     /// Differences from Apache ZooKeeper that apply to this configuration and data.
     pub differences: Vec<String>,
 }
@@ -74,10 +83,18 @@ impl DoctorReport {
         let settings = engine_settings(config);
         let (recovered, loss) = engine::recover_tree(&directory, &settings, progress)?;
         check_database(config, &recovered)?;
-        let report = DoctorReport::describe(config, &directory, &recovered, &ports_in_use)?;
+        check_room(config, &recovered)?;
+        let mut report = DoctorReport::describe(config, &directory, &recovered, &ports_in_use)?;
         engine::boot::<()>(Arc::new(directory), &settings, recovered, Clock::start().now(), 0)?;
 
-        Ok(DoctorReport { loss: loss.as_ref().map(ToString::to_string), ..report })
+        if let Some(loss) = loss {
+            // The other errors describe the empty tree.
+            report.findings.retain(|it| !it.is(Kind::KeptOut) && !it.is(Kind::AclScheme));
+            let mut finding = Finding::of_message(Kind::DataDamaged, &loss.to_string());
+            finding.remedy = format!("{RESYNC}; otherwise {}", finding.remedy);
+            report.findings.push(finding);
+        }
+        Ok(report)
     }
 
     fn describe(
@@ -87,14 +104,10 @@ impl DoctorReport {
         ports_in_use: &[String],
     ) -> Result<DoctorReport, Error> {
         let tree = &recovered.tree;
-        let in_use = |address: &String| {
-            format!("{address} is in use by a running server or another process")
-        };
+        let is_in_use = DataDirectory::is_in_use(&config.dirs.options());
 
         // An unfinished snapshot is no leftover while its server runs.
-        let found = recovered.warnings().filter(|finding| {
-            finding.case != Case::Unfinished || !DataDirectory::is_in_use(&config.dirs.options())
-        });
+        let found = recovered.warnings().filter(|it| it.case != Case::Unfinished || !is_in_use);
 
         // A standalone server reads neither file, so an unreadable one does not stop it.
         let is_member = config.ensemble.is_some();
@@ -110,14 +123,27 @@ impl DoctorReport {
             needed_logs: directory.count_needed_logs()?,
         };
 
+        let disk = DiskCheck::new(config);
+        let mut findings = disk.check_space(directory, TreeSize::of(tree), false);
+        findings.extend(disk.check_permissions());
+        findings.extend(counters::check(tree, false));
+        findings.extend(auth_gaps::find(config, tree));
+        findings.extend(
+            quarantine
+                .map(|reason| Finding::of_message(Kind::KeptOut, &quarantine_notice(&reason))),
+        );
+
+        findings.extend(found.map(|it| Finding::of_message(Kind::DataIrregular, &it.to_string())));
+        findings.extend(
+            differences::find_risks(facts).map(|it| Finding::of_message(Kind::Compatibility, &it)),
+        );
+        findings.extend(check_ports(ports_in_use).filter(|_| !is_in_use));
+        findings.extend(check_history(config));
+        findings.extend(check_autocreate(config, recovered));
+
         Ok(DoctorReport {
             differences: differences::find(config, facts),
-            problems: quarantine
-                .map(|reason| quarantine_notice(&reason))
-                .into_iter()
-                .chain(auth_gaps::find(config, tree))
-                .collect(),
-            loss: None,
+            findings,
             is_running: !ports_in_use.is_empty(),
             has_portable_digest: tree.has_portable_digest(),
             has_digest_logins: config.access.super_digest.is_some()
@@ -129,16 +155,6 @@ impl DoctorReport {
             ephemerals: tree.ephemeral_count(),
             epochs: recovered.epochs,
             ensemble_id: identity.filter(|it| it.is_committed).map(|it| it.id),
-            notes: ports_in_use
-                .iter()
-                .map(in_use)
-                .chain(found.map(ToString::to_string))
-                .chain(differences::find_risks(facts))
-                .chain(unwritable_config(config))
-                .chain(short_history(config))
-                .chain(low_space(config))
-                .chain(high_counter(tree))
-                .collect(),
         })
     }
 }
@@ -166,59 +182,74 @@ impl EarlierServer {
     }
 }
 
-fn short_history(config: &ServerConfig) -> Option<String> {
-    (config.purge.interval.is_some() && config.history.retention_ms.is_none()).then(|| {
-        format!(
-            "autopurge keeps only {} snapshots, so a few restarts can erase what `rookeeper undo` \
-             needs; set rookeeper.historyRetention=7d",
-            config.purge.snap_retain_count
-        )
-    })
+fn check_ports(in_use: &[String]) -> Option<Finding> {
+    let problem = format!("{} is in use by a running server or another process", in_use.join(", "));
+    let remedy = "stop it before this server starts";
+    (!in_use.is_empty()).then(|| Finding::new(Kind::PortInUse, problem, remedy))
 }
 
-/// Warns once half of a counter's range is used.
-fn high_counter(tree: &tree::Tree) -> Option<String> {
-    let (path, counter) = tree.highest_counter();
-    (counter > i32::MAX / 2).then(|| {
-        format!(
-            "the sequence counter of {} is {counter}; it stops at 2147483647, and sequential names \
-             then repeat; delete and create that znode again before then (C-223)",
-            formats::escape::escape_field(&path)
-        )
-    })
+fn check_history(config: &ServerConfig) -> Option<Finding> {
+    let problem = format!(
+        "autopurge keeps only {} snapshots, so a few restarts can erase what `rookeeper undo` needs",
+        config.purge.snap_retain_count
+    );
+    let is_short = config.purge.interval.is_some() && config.history.retention_ms.is_none();
+    is_short.then(|| Finding::new(Kind::HistoryShort, problem, "set rookeeper.historyRetention=7d"))
 }
 
-fn low_space(config: &ServerConfig) -> impl Iterator<Item = String> {
-    let mut dirs = vec![&config.dirs.data_dir, &config.dirs.data_log_dir];
-    dirs.dedup();
-    dirs.into_iter().filter_map(|dir| low_space_note(dir))
+/// A new ensemble needs the default for its first start, so the advice waits until there is data.
+fn check_autocreate(config: &ServerConfig, recovered: &Recovered) -> Option<Finding> {
+    let ensemble = config.ensemble.as_ref()?;
+    let has_joined = recovered.epochs.current.is_some_and(|epoch| epoch > 0);
+    let applies = config.snapshots.db_autocreate && has_joined && has_quorum_without_me(ensemble);
+
+    let problem = "after a lost disk this member would look new, and its vote could elect a leader \
+                   that lacks acknowledged writes";
+    let remedy = "add db.autocreate=false to zoo.cfg on every member";
+    applies.then(|| Finding::new(Kind::Autocreate, problem, remedy))
 }
 
-/// A member starts without writing its configuration, but forgets each reconfiguration.
-fn unwritable_config(config: &ServerConfig) -> Option<String> {
-    let folder = config.ensemble.as_ref()?.files.as_ref()?.main.parent()?;
-    let error = file::check_writable(folder).err()?;
-    Some(format!(
-        "reconfigEnabled needs to write in {} ({error}); a restart would begin with outdated members",
-        folder.display()
-    ))
+/// The dry run writes only to memory, so it does not notice a full disk by itself.
+fn check_room(config: &ServerConfig, recovered: &Recovered) -> Result<(), Error> {
+    // A start purges before it writes.
+    if recovered.purged.as_ref().is_ok_and(|files| !files.is_empty()) {
+        return Ok(());
+    }
+
+    for dir in [&config.dirs.data_dir, &config.dirs.data_log_dir] {
+        let folder = dir.join("version-2");
+        if let Err(error) = file::check_room(nearest(&folder), START_BYTES)
+            && matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
+        {
+            let what = format!("the server would stop at its first write: {error}");
+            let remedy = "free space with `rookeeper purge`, or enlarge the disk";
+            return Err(Error::Directory { path: folder, what, remedy });
+        }
+    }
+    Ok(())
 }
 
-/// Checks that this user can create files in `version-2`, or in its nearest existing ancestor.
+/// Checks that this user can create files in `version-2`, or can create what is missing of that
+/// path.
 fn check_writable(data_dir: &Path) -> Result<(), Error> {
     let folder = data_dir.join("version-2");
-    // A missing directory is rejected elsewhere.
     let folder = std::path::absolute(&folder).unwrap_or(folder);
-    let nearest =
-        folder.ancestors().find(|folder| folder.exists()).ok_or_else(|| Error::Directory {
-            path: data_dir.to_owned(),
-            what: "its drive does not exist".into(),
-            remedy: "correct the path",
-        })?;
+    let existing = nearest(&folder);
+    let refusal = |what, remedy| Error::Directory { path: data_dir.to_owned(), what, remedy };
 
-    file::check_writable(nearest).map_err(|error| Error::Directory {
-        path: nearest.to_owned(),
-        what: format!("not writable by this user: {error}"),
-        remedy: "give the server's user read and write access, or run this command as that user",
-    })
+    match file::check_writable(existing) {
+        Ok(()) => Ok(()),
+        Err(_) if !existing.exists() => {
+            Err(refusal("its drive does not exist".into(), "correct the path"))
+        }
+        // Write access to a parent such as `/var/lib` would be the wrong remedy.
+        Err(error) if matches!(data_dir.try_exists(), Ok(false)) => {
+            Err(refusal(format!("it is missing, and cannot be created: {error}"), CREATE_DIRECTORY))
+        }
+        Err(error) => Err(Error::Directory {
+            path: existing.to_owned(),
+            what: format!("not writable by this user: {error}"),
+            remedy: "give the server's user read and write access, or run this command as that user",
+        }),
+    }
 }

@@ -46,9 +46,9 @@ use crate::clock::Clock;
 use crate::config::ServerConfig;
 use crate::disk::DiskThread;
 use crate::disk::purge::spawn_purge;
-use crate::disk::space::spawn_space_monitor;
 use crate::disk::writers::WritersThread;
 use crate::driver::Driver;
+use crate::health::spawn_monitor;
 use crate::metrics::Metrics;
 use crate::net::tls::ServerTls;
 use crate::quorum::{QuorumTasks, announce_loading};
@@ -238,7 +238,7 @@ impl Server {
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
         record_retention(config);
-        spawn_space_monitor(&directory)?;
+        directory.record_release();
 
         let limits_file = LimitsFile::load(config);
         let limits = limits_file.limits.clone();
@@ -246,6 +246,8 @@ impl Server {
 
         let connection_context =
             Arc::new(connection_context(config, &driver, tls, limits, settings.core, address));
+        spawn_monitor(&connection_context.status.health)?;
+
         let listeners = Listeners { runtime, ports: client_ports, members: tasks };
         before_serving();
         let (threads, probe) = io_threads(config, &connection_context, listeners, &stage)?;

@@ -15,6 +15,7 @@ use crate::admin::status::{StatusCollector, quorum_conf};
 use crate::client::connection::ConnectionContext;
 use crate::config::ServerConfig;
 use crate::driver::Driver;
+use crate::health::Health;
 use crate::memory::MemoryBudget;
 use crate::net::client_limits::ClientLimits;
 use crate::net::log_limits::IntervalLimiter;
@@ -214,6 +215,7 @@ pub(super) fn connection_context(
         sasl: config.access.sasl.login.as_ref().map(|login| login.server.clone()),
         status: Arc::new(StatusCollector {
             driver: driver.clone(),
+            health: Arc::new(Health::new(config, driver.clone(), services.clone())),
             services,
             whitelist: config.whitelist,
             client_port: AtomicI32::new(conf.client_port),

@@ -11,6 +11,9 @@ metrics! {
         /// 1 for the server's current state, and 0 for the others: `loading`, `looking`,
         /// `standalone`, `leader`, `follower`, `observer` and `read-only`.
         ServerState = "rookeeper_server_state",
+        /// 1 while the server has a [finding](../operations/troubleshooting.md#findings) with this
+        /// id, or else 0. `severity` is `error`, `note` or `unchecked`.
+        Finding = "rookeeper_finding",
         /// The epoch of the newest zxid that clients can see.
         Epoch = "rookeeper_epoch",
         /// Requests answered.
@@ -65,6 +68,7 @@ impl OwnMetric {
     pub const fn shape(self) -> (&'static str, &'static [&'static str]) {
         match self {
             Self::ServerState => ("gauge", &["state"]),
+            Self::Finding => ("gauge", &["id", "severity"]),
             Self::Requests => ("counter", &["op"]),
             Self::RequestDuration => ("histogram", &["op"]),
             Self::RequestErrors => ("counter", &["error"]),

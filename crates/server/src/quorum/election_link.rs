@@ -77,12 +77,28 @@ pub(super) struct LinkContext {
     pub(super) multi_address: MultiAddress,
 }
 
+impl LinkContext {
+    fn probe_if_refused(&self, peer: ServerId, error: &io::Error) {
+        if let Some(links) =
+            self.driver.links.as_ref().filter(|_| error.kind() == io::ErrorKind::InvalidData)
+        {
+            links.probes.enable(peer);
+        }
+    }
+}
+
 /// Keeps a callback request open until the peer closes it. A Java peer still writes after the TLS
 /// handshake, and would fail on a closed socket before it reads the greeting.
-async fn linger(transport: Transport, peer: ServerId, failure: Rc<LastFailure>) {
+async fn linger(
+    transport: Transport,
+    peer: ServerId,
+    failure: Rc<LastFailure>,
+    context: Rc<LinkContext>,
+) {
     if let Ok(Err(error)) = timeout(WRITE_TIMEOUT, transport.read_more(&mut BytesMut::new())).await
     {
         failure.log(peer, &error);
+        context.probe_if_refused(peer, &error);
     }
 }
 
@@ -252,11 +268,17 @@ impl ElectionLink {
                     return Some(connection);
                 }
                 if connection.0.tls().is_some() {
-                    tokio::task::spawn_local(linger(connection.0, self.peer, self.failure.clone()));
+                    tokio::task::spawn_local(linger(
+                        connection.0,
+                        self.peer,
+                        self.failure.clone(),
+                        self.context.clone(),
+                    ));
                 }
                 None
             }
             Err(error) => {
+                self.context.probe_if_refused(self.peer, &error);
                 let why = error.to_string();
                 if self.unreachable.as_ref() != Some(&why) {
                     let address = describe(&endpoints);
@@ -291,7 +313,10 @@ impl ElectionLink {
         let waiting = self.rival.take();
         match ended {
             Ok(next) => return next,
-            Err(error) => self.failure.log(self.peer, &error),
+            Err(error) => {
+                self.failure.log(self.peer, &error);
+                self.context.probe_if_refused(self.peer, &error);
+            }
         }
 
         if let Some(call) = waiting {
@@ -433,6 +458,11 @@ impl ElectionLink {
             match ElectionNotification::read(payload) {
                 Ok(message) => {
                     self.failure.0.take();
+                    if let Some(links) = &self.context.driver.links {
+                        // Only Rookeeper appends an identity to its votes.
+                        links.probes.record_vote(self.peer, message.identity.is_none());
+                    }
+
                     let membership = message.config.as_deref().unwrap_or_default();
                     super::invalid_membership::check_text(self.peer, membership);
                     self.context

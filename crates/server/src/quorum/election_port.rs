@@ -18,6 +18,7 @@ use wire::ElectionGreeting;
 
 use super::directory::Directory;
 use super::election_link::{ElectionLink, Inbound, LinkContext};
+use super::probe::probe_forever;
 use super::rival::{Call, identify};
 use super::setup::UNLISTED_MAX;
 use crate::net::dialer::{Endpoint, is_wildcard};
@@ -77,25 +78,32 @@ impl ElectionPort {
         let mut link =
             ElectionLink::new(self.context.clone(), peer, links.subscribe_votes(peer), inbound);
         spawn_local(async move {
+            let LinkContext { driver, directory, .. } = &*port.context;
+            let Some(links) = &driver.links else { return };
             tokio::select! {
                 // Send the last vote, which announces that this server abstains, before stopping.
                 biased;
                 () = link.run() => {}
                 () = closing(&mut stage) => {}
+                () = probe_forever(directory, &links.probes, peer) => {}
             }
 
             port.peers.borrow_mut().remove(&peer);
-            if let Some(links) = &port.context.driver.links {
-                links.unsubscribe_votes(peer);
-            }
+            links.unsubscribe_votes(peer);
+            links.probes.forget(peer);
         });
     }
 
     /// Reads the greeting of an inbound connection, and passes the connection to the task of the
     /// peer that opened it.
     pub(super) async fn admit(self: Rc<Self>, transport: Transport) -> io::Result<()> {
-        let (greeting, mut rest) = read_greeting(&transport).await?;
-        let LinkContext { directory, auth, me, .. } = &*self.context;
+        let LinkContext { directory, auth, me, driver, .. } = &*self.context;
+        let (greeting, mut rest) = read_greeting(&transport).await.inspect_err(|error| {
+            // A whole handshake without a greeting is another member's probe.
+            let is_probe =
+                error.kind() == io::ErrorKind::UnexpectedEof && transport.tls().is_some();
+            driver.links.iter().filter(|_| is_probe).for_each(|links| links.probes.probe_back());
+        })?;
         auth.accept_after_greeting(&transport, &mut rest).await?;
 
         let initiator = greeting.server;

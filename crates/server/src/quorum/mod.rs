@@ -10,6 +10,7 @@ mod keepalive;
 mod loading;
 mod master_port;
 mod oracle;
+mod probe;
 mod quorum_port;
 mod rival;
 mod setup;

@@ -128,6 +128,7 @@ impl Loader {
         stat: StatPersisted,
         digest: NodeDigest,
     ) -> Result<(), LoadError> {
+        self.tree.record_counter(path, stat.cversion);
         if path.is_empty() {
             let acl = self.acl_of(path, acl_id);
             self.tree.store.set_acl(NodeId::ROOT, acl);

@@ -50,6 +50,9 @@ pub(crate) struct NewNode<'a> {
     pub(crate) digest: NodeDigest,
 }
 
+/// Half of the range of a sequence counter.
+const HIGH_COUNTER: i32 = i32::MAX / 2;
+
 /// The TTL nodes that transactions have created and deleted, for the metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TtlChanges {
@@ -81,6 +84,8 @@ pub struct Tree {
     pub(crate) digest_log: VecDeque<(Zxid, u64)>,
     pub(crate) path_bytes: usize,
     has_portable_digest: bool,
+    /// The paths that have had a high sequence counter. Their znodes may have been deleted since.
+    high_counters: BTreeSet<String>,
     pub(crate) data_bytes: usize,
     longest_value_bytes: usize,
 }
@@ -129,6 +134,7 @@ impl Tree {
             digest_log: VecDeque::new(),
             path_bytes: 1,
             has_portable_digest: true,
+            high_counters: BTreeSet::new(),
             data_bytes: 0,
             longest_value_bytes: 0,
         }
@@ -213,12 +219,29 @@ impl Tree {
         self.has_portable_digest
     }
 
-    /// The path and the value of the highest sequence counter. This visits every node.
-    #[must_use]
-    pub fn highest_counter(&self) -> (String, i32) {
-        let counter = |id: &NodeId| self.store.node(*id).stat().cversion;
-        let highest = self.store.subtree(NodeId::ROOT).max_by_key(counter).unwrap_or(NodeId::ROOT);
-        (self.store.path(highest), counter(&highest))
+    /// The path and the value of each sequence counter that has used half of its range.
+    pub fn high_counters(&self) -> impl Iterator<Item = (&str, i32)> {
+        self.high_counters.iter().filter_map(|path| {
+            let counter = self.store.node(self.store.find(path)?).stat().cversion;
+            (counter > HIGH_COUNTER).then_some((path.as_str(), counter))
+        })
+    }
+
+    /// Remembers the znode at `path` if its counter is high, so that no check has to visit the
+    /// tree.
+    #[inline]
+    pub(crate) fn record_counter(&mut self, path: &str, counter: i32) {
+        if counter > HIGH_COUNTER {
+            self.add_high_counter(path);
+        }
+    }
+
+    #[cold]
+    fn add_high_counter(&mut self, path: &str) {
+        let path = if path.is_empty() { "/" } else { path };
+        if !self.high_counters.contains(path) {
+            self.high_counters.insert(path.into());
+        }
     }
 
     /// Number of ephemeral nodes.

@@ -351,6 +351,7 @@ impl Tree {
 
     fn update_parent_on_create(&mut self, parent: NodeId, path: &str, cversion: i32, zxid: Zxid) {
         self.update_stat(parent, path, |stat| count_child(stat, cversion, zxid));
+        self.record_counter(path, cversion);
     }
 
     fn delete(

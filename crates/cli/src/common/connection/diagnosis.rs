@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use command::CommandError;
 use formats::escape::escape_field;
+use formats::finding::Kind;
 use formats::member_report::Question;
 use futures_util::future::join_all;
 use ops::ClientSettings;
@@ -114,11 +115,9 @@ impl ConnectionOptions {
         let inspector = Inspector::new(&self.settings, RESPONSE_TIMEOUT / 4);
         let ask = async |server: Server| {
             let report = inspector.find_report(&server, Question::Cause).await?;
-            let cause = match report.low_memory {
-                Some(cause) if may_be_memory => cause,
-                _ => report.exceeded_limits?,
-            };
-            Some(format!("server {server}: {}", escape_field(&cause)))
+            let memory = report.find(Kind::MemoryLow).filter(|_| may_be_memory);
+            let cause = memory.or(report.find(Kind::ClientLimited))?;
+            Some(format!("server {server}: {}", escape_field(&cause.to_string())))
         };
         join_all(self.servers().ok()?.into_iter().map(ask)).await.into_iter().flatten().next()
     }

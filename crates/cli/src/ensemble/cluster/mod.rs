@@ -3,6 +3,7 @@
 
 mod list;
 mod local_access;
+mod ok_to_stop;
 mod session;
 
 use std::net::IpAddr;
@@ -20,7 +21,7 @@ use crate::common::session::Options;
 
 pub use local_access::allow_local_reconfig;
 
-/// List, add, remove and promote the members of a running ensemble.
+/// List, add, remove and promote the members of a running ensemble, or check one before a stop.
 ///
 /// Changes need reconfigEnabled=true on the servers, and the right to write /zookeeper/config.
 /// The steps are printed to stderr. The exit code is 1 if a change is refused or a wait times
@@ -33,6 +34,16 @@ pub enum Cluster {
     /// Print the configuration's version, and each member's role, addresses and state.
     #[command(after_help = "Example:\n  rookeeper cluster list --server zoo1")]
     List(List),
+
+    /// Tell whether the ensemble keeps serving if a member stops now.
+    ///
+    /// The exit code is 0 for yes: the other voters are a quorum, are in sync, can connect to each
+    /// other, and have no finding that endangers them. It is 1 for no, and 125 if too few of them
+    /// can be asked. It is 3 if they are a quorum and in sync, but the rest was not checked, as for
+    /// a member that runs Apache ZooKeeper or Rookeeper 0.3.0. The output also names what would
+    /// keep the member from coming back. It needs neither reconfigEnabled nor a password.
+    #[command(after_help = "Example:\n  rookeeper cluster ok-to-stop 2 --server zoo1")]
+    OkToStop(ok_to_stop::OkToStop),
 
     /// Add a member, once it has caught up with the leader.
     ///
@@ -136,6 +147,8 @@ impl Cluster {
 
     async fn execute(self) -> CommandResult<u8> {
         let options = match &self {
+            // It must answer without a session too, when there is no quorum.
+            Cluster::OkToStop(it) => return it.execute().await,
             Cluster::List(List { options })
             | Cluster::TransferLeader(TransferLeader { options, .. }) => options,
             Cluster::Add(Add { change, .. })
@@ -151,6 +164,7 @@ impl Cluster {
     async fn run_with(&self, admin: &mut Admin) -> CommandResult<CommandOutput> {
         match self {
             Cluster::List(_) => list::run(admin).await,
+            Cluster::OkToStop(_) => unreachable!("it opens no session for the configuration"),
             Cluster::Add(it) => {
                 let change = it.change.begin(admin).await?;
                 change.add(&it.member, it.via_observer).await.map(change_output)

@@ -1,55 +1,82 @@
-//! The causes and remedies that `srvrcause` adds, for `rookeeper status` and failed commands.
+//! The findings and the facts that `srvrcause` adds, for `rookeeper status`, `cluster ok-to-stop`
+//! and failed commands.
 
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
-use formats::member_report::MemberReport;
-use storage::ReplacedFiles;
+use formats::finding::{Finding, Kind};
+use formats::member_report::{MemberReport, WeightedVoters};
+use node::zab::Quorum;
+use tokio::time::timeout;
 
+use crate::admin::lanes::Lane;
 use crate::admin::status::StatusCollector;
+use crate::driver::Driver;
+use crate::driver::links::PeerLinks;
+use crate::driver::probes::Outcome;
 
-/// For how long `status` names files that a member has set aside, in milliseconds.
-const RECENT_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+/// How long each of the two steps of [`recheck`] is waited for. A stalled disk or a dead peer must
+/// not make this member look silent, so it then answers with what it knew before.
+const RECHECK_TIMEOUT: Duration = Duration::from_millis(400);
 
-const LOW_MEMORY: &str =
-    "it is low on memory, and refuses writes that add data; delete znodes, or give it more";
+/// The report for the client at `peer`.
+pub(crate) fn report_findings(status: &StatusCollector, peer: IpAddr) -> MemberReport {
+    let mut findings = status.health.findings();
+    findings.extend(check_client_limits(status, peer));
 
-/// Reports why a serving member may refuse the client at `peer`, a fault of its limits file, and
-/// history that it has given up.
-pub(crate) fn explain_refusals(status: &StatusCollector, peer: IpAddr) -> MemberReport {
-    let mut report = MemberReport::default();
-    if status.driver.memory.is_short() {
-        report.low_memory = Some(LOW_MEMORY.into());
-    }
-
-    let limits = &status.services.limits;
-    let rules = limits.exceeded_by(peer, status.driver.clock.mono_ms()).join(", ");
-    if !rules.is_empty() {
-        report.exceeded_limits = Some(format!("{peer} has exceeded its client limits ({rules})"));
-    }
-
-    // The rest quotes the file, and anyone can send this word.
-    if let Some(place) = limits.file_error.lock().as_ref().and_then(|it| it.split(':').next()) {
-        report.warning = Some(format!(
-            "its limits file is invalid ({place}), so it keeps the last valid rules; \
-             run `rookeeper doctor zoo.cfg` there"
-        ));
-    }
-
-    if let Some(kept) = *status.driver.shared.kept_history.lock() {
-        explain_kept(kept, status.driver.clock.now().wall_ms, &mut report);
+    let mut report = MemberReport { findings, has_checks: true, ..MemberReport::default() };
+    if let Some(links) = &status.driver.links {
+        add_membership(&status.driver, links, &mut report);
     }
     report
 }
 
-fn explain_kept(kept: ReplacedFiles, now_ms: i64, report: &mut MemberReport) {
-    const ADVICE: &str = "remove those files once you do not need them";
-    if let Some(after) = kept.lost_after {
-        report.lost = Some(format!(
-            "it has given up its transactions after zxid {after}, which the leader lacks; it \
-             keeps them in version-2/replaced.*; {ADVICE}"
-        ));
-    } else if kept.kept_ms.is_none_or(|ms| now_ms.saturating_sub(ms) < RECENT_MS) {
-        report.note =
-            Some(format!("it keeps data that it has given up in version-2/replaced.*; {ADVICE}"));
+/// Repeats the checks that otherwise run at intervals. The stores come first, so that the probes
+/// use the files as they are now.
+pub(super) async fn recheck(status: &Arc<StatusCollector>) {
+    let health = status.health.clone();
+    let _ = timeout(RECHECK_TIMEOUT, Lane::Files.run(move || health.reload_and_check())).await;
+
+    let Some(links) = &status.driver.links else { return };
+    let view = links.view();
+    let voters = view.configs().flat_map(|config| config.quorum.voters());
+    let others: Vec<_> = voters.filter(|voter| *voter != links.me).collect();
+    let _ = timeout(RECHECK_TIMEOUT, links.probes.repeat(&others)).await;
+}
+
+fn check_client_limits(status: &StatusCollector, peer: IpAddr) -> Option<Finding> {
+    let rules = status.services.limits.exceeded_by(peer, status.driver.clock.mono_ms()).join(", ");
+    let problem = format!("{peer} has exceeded its client limits ({rules})");
+    (!rules.is_empty()).then(|| Finding::new(Kind::ClientLimited, problem, ""))
+}
+
+fn add_membership(driver: &Driver, links: &PeerLinks, report: &mut MemberReport) {
+    report.id = Some(links.me.0);
+    report.quorums = links.view().configs().map(|config| list_voters(&config.quorum)).collect();
+
+    let reached = links.probes.results().into_iter().filter(|it| it.1.outcome == Outcome::Reached);
+    let age_ms = |age: Duration| u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
+    report.reached_ms_ago =
+        reached.map(|(peer, probe)| (peer.0, age_ms(probe.started.elapsed()))).collect();
+
+    let state = driver.lock();
+    let core = &state.engine.core;
+    report.durable_zxid = core.durable_zxid().and_then(|zxid| u64::try_from(zxid.0).ok());
+
+    // A member that is still syncing is no witness of another one's role.
+    if core.mode() != node::ServerMode::Looking {
+        report.leader = core.leader().map(|it| it.0);
+        report.followers = core.synced_followers().map(|it| it.0).collect();
+        report.observers = core.synced_observers().map(|it| it.0).collect();
+    }
+}
+
+fn list_voters(quorum: &Quorum) -> WeightedVoters {
+    match quorum {
+        Quorum::Majority(voters) => voters.iter().map(|voter| (voter.0, 0, 1)).collect(),
+        Quorum::Hierarchical(voters) => {
+            voters.iter().map(|(id, voter)| (id.0, voter.group, voter.weight)).collect()
+        }
     }
 }

@@ -1,13 +1,14 @@
 //! Answers a word: takes its view from the `StatusCollector`, and formats that.
 
 use std::fmt::{self, Write};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use engine::explain_obstacle;
 use formats::member_report::{MemberReport, Question};
 use tree::ConnId;
 
+use super::cause::{recheck, report_findings};
 use super::text::truncation_notice;
 use super::{
     BoundedText, CONNECTION_STATS_RESET, IMOK, NOT_SERVING, SERVER_STATS_RESET, Word, answer, conf,
@@ -19,7 +20,7 @@ use crate::admin::views::{DumpView, Mode, MonitorView};
 use crate::memory::headroom;
 use crate::metrics::{Counter, resident_bytes};
 
-/// The text after `srvr` that asks for the start of the history. No other `srvr` is a slow word.
+/// The text after `srvr` that asks for the start of the history.
 const HISTORY: &[u8] = Question::History.suffix();
 
 fn lane(word: Word) -> Option<Lane> {
@@ -56,6 +57,17 @@ pub(crate) async fn answer_slow_word(
     lane.run(report).await.unwrap_or_else(|error| format!("{error}\n{}", truncation_notice(0)))
 }
 
+/// Returns the response to [`Question::Recheck`] from the client at `peer`.
+pub(crate) async fn answer_recheck(
+    status: Arc<StatusCollector>,
+    requester: ConnId,
+    peer: IpAddr,
+) -> String {
+    recheck(&status).await;
+    let srvr = answer_word(&status, requester, Word::Srvr, &[]);
+    format!("{srvr}{}", report_findings(&status, peer))
+}
+
 /// Returns the response to a word. `after` holds the bytes that followed the word.
 pub(crate) fn answer_word(
     status: &StatusCollector,
@@ -78,11 +90,6 @@ pub(crate) fn answer_word(
             mask.to_string()
         }
         (Word::Envi, _) => answer(bytes_max, |out| envi(out, &status.environment)),
-        (Word::Srvr, None) if after.starts_with(Question::Cause.suffix()) => {
-            let obstacle = status.driver.lock().engine.core.obstacle();
-            let obstacle = obstacle.map(explain_obstacle);
-            format!("{NOT_SERVING}{}", MemberReport { obstacle, ..MemberReport::default() })
-        }
         (_, None) => NOT_SERVING.into(),
         (Word::Crst, _) => {
             status.reset_connections();
@@ -105,11 +112,6 @@ fn report(status: &StatusCollector, suffix: &[u8]) -> MemberReport {
     let mut report = MemberReport::default();
     if suffix.starts_with(Question::Digest.suffix()) {
         add_digest(status, &mut report);
-    } else if suffix.starts_with(Question::Cause.suffix()) {
-        let state = status.driver.lock();
-        report.leader = state.engine.core.leader().map(|it| it.0);
-        report.followers = state.engine.core.synced_followers().map(|it| it.0).collect();
-        report.observers = state.engine.core.synced_observers().map(|it| it.0).collect();
     } else if suffix.starts_with(Question::Memory.suffix()) {
         report.resident_bytes = resident_bytes();
     } else if suffix == HISTORY

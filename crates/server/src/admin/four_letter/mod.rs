@@ -14,9 +14,9 @@ mod text;
 mod watches;
 
 pub use address::JavaAddress;
-pub(crate) use cause::explain_refusals;
+pub(crate) use cause::report_findings;
 pub use connections::{cons, stat};
-pub(crate) use dispatch::{answer_slow_word, answer_word, is_slow_word};
+pub(crate) use dispatch::{answer_recheck, answer_slow_word, answer_word, is_slow_word};
 pub use dump::dump;
 pub use server::{conf, dirs, envi, hash, mntr, srvr};
 pub use text::{BoundedText, answer};

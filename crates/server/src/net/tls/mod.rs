@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use tls::rustls::{self, Connection};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
 
 use self::peers::PeerTls;
@@ -83,11 +83,20 @@ impl ServerTls {
         })
     }
 
+    /// The endpoints of all ports.
+    pub(crate) fn endpoints(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
+        self.outward().chain(&self.peers.endpoint)
+    }
+
     /// The endpoints whose stores are reloaded.
     pub(crate) fn reloaded(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
-        let peers = self.peers.endpoint.iter().filter(|_| self.peers.reloads);
+        self.outward().chain(self.peers.endpoint.iter().filter(|_| self.peers.reloads))
+    }
+
+    /// The endpoints for clients and for HTTP.
+    fn outward(&self) -> impl Iterator<Item = &Arc<TlsEndpoint>> {
         let of_http = [&self.admin, &self.admin_login, &self.metrics].into_iter().flatten();
-        self.client.get().into_iter().chain(peers).chain(of_http)
+        self.client.get().into_iter().chain(of_http)
     }
 }
 
@@ -98,21 +107,22 @@ pub(crate) struct TlsEndpoint {
     /// A permit for each handshake step that may run at once.
     steps: Arc<Semaphore>,
     large_handshakes: Semaphore,
+    /// Changes whenever new connections begin to use another store.
+    reloads: watch::Sender<()>,
 }
 
 impl TlsEndpoint {
-    /// Reads the stores, and warns of a certificate that peers will refuse.
+    /// Reads the stores.
     fn load(settings: &tls::Settings) -> Result<Arc<TlsEndpoint>, tls::Error> {
         let context = tls::Context::load(settings.clone())?;
         let half_the_cores = thread::available_parallelism().map_or(1, |it| it.get().div_ceil(2));
         let steps = if context.may_block() { BLOCKING_STEPS_MAX } else { half_the_cores };
-        let endpoint = TlsEndpoint {
+        Ok(Arc::new(TlsEndpoint {
             context,
             steps: Arc::new(Semaphore::new(steps)),
             large_handshakes: Semaphore::new(LARGE_HANDSHAKES_MAX),
-        };
-        endpoint.warn_if_expired();
-        Ok(Arc::new(endpoint))
+            reloads: watch::Sender::default(),
+        }))
     }
 
     /// Reads the stores on a blocking thread. After a failure, tries again until they are usable.
@@ -151,16 +161,8 @@ impl TlsEndpoint {
         left.clone().filter(|left| *left >= 0).min().or_else(|| left.max()).unwrap_or(0)
     }
 
-    fn warn_if_expired(&self) {
-        let settings = self.context.settings();
-        let sides = settings.purpose.sides().iter();
-        let expired = sides.filter(|side| self.expiry_seconds_of(**side) < 0);
-        let mut stores: Vec<_> = expired.filter_map(|side| settings.key_store_of(*side)).collect();
-        stores.dedup();
-
-        for store in stores {
-            tracing::warn!(path = %store.path.display(), "TLS certificate has expired; renew it");
-        }
+    pub(crate) fn subscribe_reloads(&self) -> watch::Receiver<()> {
+        self.reloads.subscribe()
     }
 
     /// Reloads changed stores until the runtime ends. Open connections are not affected.
@@ -173,12 +175,13 @@ impl TlsEndpoint {
         }
     }
 
-    fn reload(&self) {
+    /// Reloads the stores that have changed. This blocks.
+    pub(crate) fn reload(&self) {
         for outcome in self.context.reload() {
             match outcome {
                 Ok(path) => {
                     tracing::info!(path = %path.display(), "reloaded TLS store");
-                    self.warn_if_expired();
+                    self.reloads.send_replace(());
                 }
                 Err(error) => {
                     tracing::warn!(%error, "TLS store not reloaded; the previous one stays in use");

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::name_warnings::NameWarnings;
 use super::stream::TlsStream;
-use super::{TlsEndpoint, describe_failure, is_tls_next};
+use super::{TlsEndpoint, describe_failure, is_tls_next, protocol_error};
 use crate::config::QuorumTls;
 use crate::net::transport::Transport;
 
@@ -61,11 +61,14 @@ impl PeerTls {
         }
     }
 
+    /// The stores with which this member dials the others, unless it does that in plaintext.
+    pub(crate) fn dialing(&self) -> Option<&Arc<TlsEndpoint>> {
+        self.endpoint.as_ref().filter(|_| self.dials_tls)
+    }
+
     /// Runs the handshake, if any, on a connection to `host`.
     pub(crate) async fn connect(&self, socket: TcpStream, host: &str) -> io::Result<Transport> {
-        let Some(endpoint) = self.endpoint.as_ref().filter(|_| self.dials_tls) else {
-            return Ok(Transport::Plain(socket));
-        };
+        let Some(endpoint) = self.dialing() else { return Ok(Transport::Plain(socket)) };
         let settings = endpoint.context.settings();
         let address = socket.peer_addr()?.ip();
         let connection = endpoint.context.connect(host, address).map_err(io::Error::other)?;
@@ -77,11 +80,15 @@ impl PeerTls {
     }
 }
 
+/// An error has the kind `InvalidData` if either side has refused the handshake.
 async fn finish(
     handshake: impl Future<Output = io::Result<Box<TlsStream>>>,
 ) -> io::Result<Box<TlsStream>> {
     let result = timeout(HANDSHAKE_TIMEOUT, handshake).await;
     let result = result.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()));
-    let failed = |error| format!("TLS handshake failed: {}", describe_failure(&error));
-    result.map_err(|error| io::Error::other(failed(error)))
+    result.map_err(|error| {
+        let is_refusal = protocol_error(&error).is_some();
+        let kind = if is_refusal { ErrorKind::InvalidData } else { ErrorKind::Other };
+        io::Error::new(kind, format!("TLS handshake failed: {}", describe_failure(&error)))
+    })
 }

@@ -1,0 +1,34 @@
+//! Sequence counters that approach their end. There the names of sequential znodes repeat, so two
+//! clients can hold one lock (C-223).
+
+use formats::finding::{Finding, Kind};
+use tree::Tree;
+
+/// From this percentage of its range on, a counter is an error. At 100 creates a second, the rest
+/// lasts for two and a half days.
+const EXHAUSTED_PERCENT: i64 = 99;
+
+/// Bounds the report. Each znode that is replaced makes room for the next.
+const FINDINGS_MAX: usize = 8;
+
+const REMEDY: &str = "sequential names repeat from 2147483647 on, and two clients can then hold one \
+    lock; replace that znode as docs/operations/troubleshooting.md#a-high-sequence-counter says";
+
+pub(crate) fn check(tree: &Tree, hides_paths: bool) -> Vec<Finding> {
+    let mut counters: Vec<_> = tree.high_counters().collect();
+    counters.sort_by_key(|(_, counter)| -counter);
+
+    let describe = |(path, counter): (&str, i32)| {
+        let znode = if hides_paths { "a znode that the server's log names" } else { path };
+        let percent = i64::from(counter) * 100 / i64::from(i32::MAX);
+        let kind =
+            if percent >= EXHAUSTED_PERCENT { Kind::CounterExhausted } else { Kind::CounterHigh };
+
+        let problem = match counter {
+            i32::MAX => format!("the sequence counter of {znode} is {counter}"),
+            _ => format!("the sequence counter of {znode} has used {percent}% of its range"),
+        };
+        Finding::new(kind, problem, REMEDY)
+    };
+    counters.into_iter().take(FINDINGS_MAX).map(describe).collect()
+}

@@ -1,0 +1,65 @@
+//! Turns the state of the core, of the memory and of the limits file into findings.
+
+use engine::explain_obstacle;
+use formats::finding::{Finding, Kind};
+use node::ServerMode;
+use storage::ReplacedFiles;
+
+use crate::driver::Driver;
+use crate::net::services::Services;
+
+/// For how long files that a member has set aside are a finding, in milliseconds.
+const RECENT_MS: i64 = 7 * 24 * 60 * 60 * 1000;
+
+pub(super) fn check(driver: &Driver, services: &Services) -> Vec<Finding> {
+    let kept = *driver.shared.kept_history.lock();
+    let findings = [
+        check_obstacle(driver),
+        check_memory(driver),
+        check_limits_file(services),
+        kept.and_then(|kept| check_kept_files(kept, driver.clock.now().wall_ms)),
+    ];
+    findings.into_iter().flatten().collect()
+}
+
+fn check_obstacle(driver: &Driver) -> Option<Finding> {
+    if *driver.mode.borrow() != ServerMode::Looking {
+        return None;
+    }
+
+    let obstacle = driver.lock().engine.core.obstacle()?;
+    Some(Finding::of_message(Kind::KeptOut, &explain_obstacle(obstacle)))
+}
+
+fn check_memory(driver: &Driver) -> Option<Finding> {
+    let problem = "it is low on memory, and refuses writes that add data";
+    let finding = || Finding::new(Kind::MemoryLow, problem, "delete znodes, or give it more");
+    driver.memory.is_short().then(finding)
+}
+
+fn check_limits_file(services: &Services) -> Option<Finding> {
+    let error = services.limits.file_error.lock().clone()?;
+
+    // The rest of the error quotes the file, and anyone can read the findings.
+    let place = error.split(':').next()?;
+    Some(Finding::new(
+        Kind::LimitsFileInvalid,
+        format!("its limits file is invalid ({place}), so it keeps the last valid rules"),
+        "run `rookeeper doctor zoo.cfg` there",
+    ))
+}
+
+fn check_kept_files(kept: ReplacedFiles, now_ms: i64) -> Option<Finding> {
+    const REMEDY: &str = "remove those files once you do not need them";
+    if let Some(after) = kept.lost_after {
+        let problem = format!(
+            "it has given up its transactions after zxid {after}, which the leader lacks; it \
+             keeps them in version-2/replaced.*"
+        );
+        return Some(Finding::new(Kind::WritesLost, problem, REMEDY));
+    }
+
+    let is_recent = kept.kept_ms.is_none_or(|ms| now_ms.saturating_sub(ms) < RECENT_MS);
+    let problem = "it keeps data that it has given up in version-2/replaced.*";
+    is_recent.then(|| Finding::new(Kind::DataSetAside, problem, REMEDY))
+}
