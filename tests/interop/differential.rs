@@ -4,11 +4,15 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use harness::client::encoded;
+use harness::differential::step::{Handshake, Request, Step};
+use harness::differential::transcript::ObservationKind;
 use harness::differential::{
     Coverage, Profile, ServerPair, compare_trees, cross_open, reaping, run, shrink,
 };
 use harness::workspace;
 use harness::{Kind, Release};
+use wire::{OpCode, SetDataRequest, WatchRequest};
 
 /// The number of requests that produce every reachable error code.
 const COVERING_OPERATIONS: usize = 50_000;
@@ -47,6 +51,34 @@ fn compare_with(reference: Release, operations: usize) -> Result<()> {
     if operations >= COVERING_OPERATIONS && !gaps.is_empty() {
         bail!("the run has too little coverage:\n{}", gaps.join("\n"));
     }
+    Ok(())
+}
+
+/// Java drops an event that is still unsent when it closes a connection, so none may be pending then.
+#[test]
+fn an_event_before_a_takeover_is_compared_as_an_event() -> Result<()> {
+    let mut pair = ServerPair::start(&Profile::PLAIN)?;
+    let new = Handshake::New { timeout_ms: 300_000, read_only: Some(false), null_password: false };
+    let send = |slot, op: OpCode, body| Step::Requests {
+        slot,
+        requests: vec![Request { xid: 1, op: op.code(), body }],
+    };
+    let watch = encoded(&WatchRequest { path: "/".into(), watch: true });
+    let set = encoded(&SetDataRequest { path: "/".into(), data: Some(b"x"), version: -1 });
+    for step in [
+        Step::Connect { slot: 0, how: new.clone() },
+        Step::Connect { slot: 1, how: new },
+        send(0, OpCode::GetData, watch),
+        send(1, OpCode::SetData, set),
+    ] {
+        pair.lockstep.play(&step, false)?;
+    }
+
+    let answers =
+        pair.lockstep.play(&Step::Connect { slot: 0, how: Handshake::TakeOver }, false)?;
+
+    let has_event = answers.candidate.iter().any(|it| matches!(it.kind, ObservationKind::Event(_)));
+    ensure!(has_event && answers.agree(), "{}", answers.side_by_side());
     Ok(())
 }
 

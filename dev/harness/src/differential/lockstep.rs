@@ -3,11 +3,11 @@
 use std::net::SocketAddr;
 
 use anyhow::Result;
-use wire::OpCode;
+use wire::{ErrorCode, OpCode};
 
 use super::client_driver::ClientDriver;
 use super::generator::SLOTS;
-use super::step::Step;
+use super::step::{Handshake, Request, Step};
 use super::transcript::{Observation, ObservationKind};
 
 /// Drivers for the reference server and the server under test.
@@ -73,10 +73,15 @@ impl Lockstep {
     /// # Errors
     /// Returns an error if a server is unreachable.
     pub fn play(&mut self, step: &Step, drain: bool) -> Result<StepResults> {
-        let mut answers = StepResults {
-            reference: self.reference.send(step)?,
-            candidate: self.candidate.send(step)?,
-        };
+        let mut answers = StepResults { reference: Vec::new(), candidate: Vec::new() };
+
+        // Java drops the events that are still unsent when it closes a connection.
+        if may_end_connection(step) {
+            self.drain_events(&mut answers)?;
+        }
+
+        answers.reference.extend(self.reference.send(step)?);
+        answers.candidate.extend(self.candidate.send(step)?);
         self.reference.receive(step, &mut answers.reference);
         self.candidate.receive(step, &mut answers.candidate);
         if drain || ends_session(step) {
@@ -100,6 +105,15 @@ impl Lockstep {
         self.candidate.receive_pings(&mut answers.candidate);
         Ok(())
     }
+}
+
+/// True if the server may close a connection that the harness still reads.
+fn may_end_connection(step: &Step) -> bool {
+    let may_end = |request: &Request| {
+        request.ends_connection(0) || request.ends_connection(ErrorCode::AuthFailed.code())
+    };
+    matches!(step, Step::Garbage { .. } | Step::Connect { how: Handshake::TakeOver, .. })
+        || step.requests().iter().any(may_end)
 }
 
 fn ends_session(step: &Step) -> bool {
