@@ -12,6 +12,9 @@
 /// The number of samples within the threshold, while the disk has work.
 const SAMPLES: i64 = 5;
 
+/// The longest time between two samples, which keeps a lowered threshold accurate.
+const INTERVAL_MS_MAX: i64 = 200;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct DiskMonitor {
     /// The writes of epoch files that are in flight.
@@ -41,7 +44,7 @@ struct Wait {
 
 impl Wait {
     fn interval_ms(self) -> i64 {
-        (self.threshold_ms / SAMPLES).max(1)
+        (self.threshold_ms / SAMPLES).clamp(1, INTERVAL_MS_MAX)
     }
 }
 
@@ -62,6 +65,13 @@ impl DiskMonitor {
     /// Starts to time the disk's work. It has stalled once that takes `threshold_ms`.
     pub(crate) fn start(&mut self, now_ms: i64, threshold_ms: i64) {
         self.wait = Some(Wait { length_ms: 0, sampled_at_ms: now_ms, threshold_ms });
+    }
+
+    /// Has the current wait count as a stall after this time at the latest.
+    pub(crate) fn lower_threshold(&mut self, threshold_ms: i64) {
+        if let Some(wait) = &mut self.wait {
+            wait.threshold_ms = wait.threshold_ms.min(threshold_ms);
+        }
     }
 
     pub(crate) fn sample(&mut self, now_ms: i64) {

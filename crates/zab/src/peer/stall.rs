@@ -12,6 +12,10 @@ use super::role::Role;
 use crate::contract::{Effect, ElectionCause, LeaderLostReason, StepDownReason};
 use crate::detector::stall_threshold_ms;
 
+/// How long a disk that writes wait for may complete nothing, without fast failover. An election
+/// then disconnects every client, so a disk that is slow but moves must not cause one.
+const WRITES_WAIT_MS_MAX: i64 = 3000;
+
 impl<P: Clone> Peer<P> {
     /// True while its own disk keeps this server out of an ensemble that can go on without it.
     #[must_use]
@@ -85,17 +89,12 @@ impl<P: Clone> Peer<P> {
             return;
         }
 
-        // Without fast failover there is no hand-over, but all writes wait for such a leader.
-        let stalled_ms = self.detector.disk.stalled_ms().unwrap_or(0);
         if self.role.failover_timeout_ms().is_none() {
-            let blocks_writes = self.detector.disk.is_behind && self.role.leader().is_some();
-            if blocks_writes && stalled_ms >= self.timing.sync_ms {
-                let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
-                self.start_election(now_ms, Some(cause));
-            }
+            self.leave_if_writes_wait(now_ms);
             return;
         }
 
+        let stalled_ms = self.detector.disk.stalled_ms().unwrap_or(0);
         if stalled_ms < 2 * self.stall_threshold_ms() {
             return;
         }
@@ -108,5 +107,23 @@ impl<P: Clone> Peer<P> {
             }
             Ok(())
         });
+    }
+
+    /// Without fast failover there is no hand-over. But a learner with a full queue reads no more
+    /// commits, and a leader that is far behind sends none.
+    fn leave_if_writes_wait(&mut self, now_ms: i64) {
+        let cause = if self.role.serving_link().is_some() {
+            ElectionCause::LeaderLost(LeaderLostReason::DiskStalled)
+        } else if self.role.leader().is_some() && self.detector.disk.is_behind {
+            ElectionCause::SteppedDown(StepDownReason::DiskStalled)
+        } else {
+            return;
+        };
+
+        // The stall also makes this server abstain. It could otherwise be elected again.
+        self.detector.disk.lower_threshold(WRITES_WAIT_MS_MAX);
+        if self.detector.disk.is_stalled() {
+            self.start_election(now_ms, Some(cause));
+        }
     }
 }
