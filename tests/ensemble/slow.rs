@@ -37,5 +37,6 @@ mod sync {
     mod catch_up;
     mod digests;
     pub mod given_up;
+    mod java_leader;
     mod resync;
 }

@@ -323,6 +323,9 @@ pub enum LeaderLostReason {
     /// the oracle has authorized a voter that was behind. The next attempt asks for a snapshot, which
     /// drops them here too.
     CommitsLost,
+    /// A Java leader's TRUNC would remove commits that this server has just received from it. The
+    /// log stays as it is, and the next attempt may find them applied.
+    CommitsUnapplied,
     /// A reconfiguration has changed the leader to this one, or has changed this server's role. The
     /// next role begins without an election.
     Reconfigured(ServerId),

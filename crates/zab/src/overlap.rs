@@ -21,7 +21,7 @@ pub enum Overlap {
     InFlightAfter(Zxid),
     /// The leader lacks what follows this zxid, which is committed or more than can be in flight.
     LostAfter(Zxid),
-    /// The leader has told nothing, and nothing suggests that it lacks any of it.
+    /// Nothing suggests that the leader lacks any of it, and nothing proves that it has all.
     Unreported,
     /// The histories may differ anywhere.
     Unknown,

@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 use harness::client::Session;
 use harness::ensemble::{Ensemble, Id};
 use harness::{JAVA, Kind, Server, Settings, ours};
+use wire::CreateMode;
 
 use crate::identity::restores::{create, create_logged, rookeeper};
 use crate::support::names;
@@ -31,6 +32,14 @@ pub fn routine_copies(server: &Server) -> Result<BTreeSet<String>> {
     Ok(files.iter().filter_map(|name| name.split('.').nth(1)).map(String::from).collect())
 }
 
+/// Checks that a member has raised no alarm, and has no copy of its files that stays for good.
+pub fn check_only_routine_copies(server: &Server) -> Result<()> {
+    let files = names(&server.files(), "replaced.")?;
+    let are_routine = files.iter().all(|name| name.starts_with("replaced.routine-"));
+    ensure!(are_routine && routine_copies(server)?.len() <= 2, "{files:?}\n{}", server.log());
+    Ok(())
+}
+
 /// Stops member 1 and restarts 2, so that 3 leads a new epoch.
 fn elect_third(ensemble: &mut Ensemble) -> Result<()> {
     // With the last transaction, the highest id wins.
@@ -41,13 +50,22 @@ fn elect_third(ensemble: &mut Ensemble) -> Result<()> {
     ensemble.wait_for_mode(3, "leader")
 }
 
-/// Member 3 runs Java, and leads with a hole in its log.
 #[test]
 fn a_diff_across_a_hole_is_not_served() -> Result<()> {
+    check_diff_across_hole("/last")
+}
+
+#[test]
+fn a_diff_across_a_hole_is_not_served_beside_a_path_that_is_not_ascii() -> Result<()> {
+    check_diff_across_hole("/é")
+}
+
+/// Member 3 runs Java, and leads with a hole in its log. `last` is created just before the hole.
+fn check_diff_across_hole(last: &str) -> Result<()> {
     let kinds = [Kind::rookeeper(), Kind::rookeeper(), JAVA, Kind::rookeeper()];
     let builder = Ensemble::of(&kinds).observers(1).customize(|id, settings| match id {
         // With 0, Java sends a DIFF of any size.
-        3 => settings.property("zookeeper.snapshotSizeFactor=0"),
+        3 => settings.property("zookeeper.snapshotSizeFactor=0").property("file.encoding=UTF-8"),
         _ => snapshots_only(settings),
     });
     let mut ensemble = builder.start()?;
@@ -55,10 +73,17 @@ fn a_diff_across_a_hole_is_not_served() -> Result<()> {
     ensemble.wait_for_write(1)?;
     ensemble[3].restart()?;
 
+    // The session stays open, so that the hole begins right after the logs of both members.
+    ensemble.wait_for_write(1)?;
+    Session::open(ensemble.addr(1), 600_000)?.create(last, b"", CreateMode::Persistent)?;
     for id in [4, 3] {
-        create_logged(&mut ensemble, id, &format!("/last-of-{id}"))?;
-        ensemble.kill(&[id])?;
+        ensemble[id].wait_for_txn(last)?;
     }
+    ensemble.kill(&[3])?;
+
+    // This start writes a snapshot, so the next one replays nothing.
+    ensemble[4].restart()?;
+    ensemble[4].terminate()?;
     create(&mut ensemble, 1, "/in-the-hole")?;
     write_past_the_history(&mut ensemble, 1)?;
 

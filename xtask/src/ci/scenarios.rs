@@ -51,6 +51,7 @@ const SCENARIOS: &[(&str, Location, &str)] = &[
     ),
     ("DiffUnchecked", Script, "a_diff_that_does_not_fit"),
     ("ForkIgnored", Script, "no_acknowledged_write_vanishes"),
+    ("OldReportsCount", Script, "no_acknowledged_write_vanishes"),
     ("UnknownEpochIsLost", Script, "intact_disks_raise_no_alarm"),
     ("SyncSkipsLeader", Suite("ensemble"), "a_sync_waits_for_the_leader"),
     ("SyncUnconfirmed", Suite("ensemble"), "a_sync_waits_until_a_majority"),

@@ -13,7 +13,7 @@
 //! once per start, a tree that the DIFF of an established leader does not fit
 //! (`member/diff_check.rs`).
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use core::mem::discriminant;
 
 use base::{ServerId, Zxid, mutant};
@@ -63,6 +63,9 @@ pub(crate) struct DigestMonitor {
     resync: Resync,
     /// The resync in place of a DIFF. It counts apart, because it may bring a wrong leader's tree.
     diff_resync: Resync,
+    /// The leader of the last DIFF that did not fit, and where it stopped to fit, if an earlier
+    /// digest of it had matched.
+    matched_diff: Option<(ServerId, Zxid)>,
     next_request_ms: i64,
     /// True once the tree has matched a leader's digest, or has come from a leader.
     has_matched: bool,
@@ -121,6 +124,13 @@ impl DigestMonitor {
     pub(crate) fn may_reject_diff(&self) -> bool {
         mutant!(DiffUnchecked, return false);
         self.diff_resync != Resync::Used
+    }
+
+    /// Records that a leader's DIFF does not fit after `previous`. An election may come before the
+    /// rejection. That leader's next DIFF then begins with the digest that differs.
+    pub(crate) fn record_diff_mismatch(&mut self, leader: ServerId, previous: Zxid, matched: bool) {
+        let diff = Some((leader, previous));
+        self.matched_diff = diff.filter(|_| matched || self.matched_diff == diff);
     }
 
     pub(crate) fn handle_diff_rejected(&mut self) {
@@ -198,9 +208,17 @@ impl DigestMonitor {
         self.departures > 0 && !self.has_matched
     }
 
-    /// True if the next snapshot replaces a tree that was found to differ.
+    /// True if the next snapshot takes the place of a rejected DIFF.
+    pub(crate) fn replaces_diff(&self) -> bool {
+        self.diff_resync == Resync::AwaitingSnapshot
+    }
+
+    /// True if the next snapshot replaces a tree that was found to differ. One that a digest of the
+    /// rejected DIFF has matched is a state of the leader's history.
     pub(crate) fn is_resyncing(&self) -> bool {
-        [self.resync, self.diff_resync].contains(&Resync::AwaitingSnapshot) || self.has_diverged
+        self.resync == Resync::AwaitingSnapshot
+            || self.has_diverged
+            || self.replaces_diff() && self.matched_diff.is_none()
     }
 }
 
@@ -208,7 +226,8 @@ impl DigestMonitor {
 pub(crate) struct Electorate<'a> {
     pub(crate) quorum: &'a Quorum,
     pub(crate) leader: ServerId,
-    pub(crate) learners: BTreeSet<ServerId>,
+    /// Each with [`zab::LearnerStatus::has_matching_tree`].
+    pub(crate) learners: BTreeMap<ServerId, bool>,
 }
 
 /// A leader's side: decides which tree is replaced.
@@ -226,14 +245,6 @@ impl ResyncArbiter {
         self.resyncing.take_if(|resyncing| *resyncing == (learner, true));
     }
 
-    /// Records that a learner has joined with a tree of the leader's history. That counts until
-    /// the learner's first report, and never against a later mismatch.
-    pub(crate) fn record_match_at_join(&mut self, learner: ServerId) {
-        let status = DigestStatus::Matches(Zxid::ZERO);
-        let report = DigestReport { status, offset: 0, requests_resync: false };
-        self.reports.entry(learner).or_insert(report);
-    }
-
     /// The learner's link has ended or was replaced.
     pub(crate) fn forget(&mut self, learner: ServerId) {
         self.reports.remove(&learner);
@@ -244,9 +255,13 @@ impl ResyncArbiter {
         }
     }
 
-    /// The report of a learner that the leader has dropped does not count.
+    /// The report of a learner that the leader has dropped does not count. A match at its join
+    /// counts until its first report, and never against a later mismatch.
     fn report(&self, server: ServerId, voters: &Electorate<'_>) -> Option<DigestReport> {
-        self.reports.get(&server).copied().filter(|_| voters.learners.contains(&server))
+        let status = DigestStatus::Matches(Zxid::ZERO);
+        let at_join = DigestReport { status, offset: 0, requests_resync: false };
+        let has_matched_at_join = *voters.learners.get(&server)?;
+        self.reports.get(&server).copied().or(has_matched_at_join.then_some(at_join))
     }
 
     /// True if a quorum has had the leader's tree at this zxid or later.
@@ -310,7 +325,19 @@ mod tests {
     }
 
     fn connected(quorum: &Quorum, last: i64) -> Electorate<'_> {
-        Electorate { quorum, leader: ServerId(1), learners: (2..=last).map(ServerId).collect() }
+        let learners = (2..=last).map(|id| (ServerId(id), false)).collect();
+        Electorate { quorum, leader: ServerId(1), learners }
+    }
+
+    #[test]
+    fn a_match_in_a_diff_outlasts_an_election_only_under_the_same_leader() {
+        for (leader, previous, may_differ) in [(1, AT, false), (2, AT, true), (1, Zxid(6), true)] {
+            let mut monitor = DigestMonitor::default();
+            monitor.record_diff_mismatch(ServerId(1), AT, true);
+            monitor.record_diff_mismatch(ServerId(leader), previous, false);
+            monitor.handle_diff_rejected();
+            assert_eq!(monitor.is_resyncing(), may_differ, "leader {leader}, after {previous}");
+        }
     }
 
     fn grant(arbiter: &mut ResyncArbiter, candidate: i64, voters: i64) -> bool {

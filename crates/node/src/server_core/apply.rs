@@ -225,8 +225,8 @@ impl ServerCore {
     fn check_digest(&mut self, cx: &mut ApplyContext<'_, '_>, entry: &LogEntry<'_>) {
         let Some(digest) = entry.digest else { return };
         let zxid = entry.header.zxid;
-        let tree = &cx.replica.tree;
-        let offset = tree.digest().wrapping_sub(digest.tree_digest.cast_unsigned());
+        let tree = &mut cx.replica.tree;
+        let offset = tree.compare_digest(digest.tree_digest.cast_unsigned());
 
         // The primary has computed its own digests from this very tree. A mismatch there is a bug:
         // preparing and applying disagree.

@@ -244,6 +244,9 @@ fn describe_election_cause(cause: ElectionCause) -> String {
                  oracle authorized a server that was behind; they are kept only in `replaced.*`"
                     .into()
             }
+            LeaderLostReason::CommitsUnapplied => {
+                "the leader has not applied its last commits yet; trying again".into()
+            }
             LeaderLostReason::ProtocolViolation => "protocol violation by the leader".into(),
         },
     }

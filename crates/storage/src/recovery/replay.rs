@@ -193,8 +193,8 @@ impl Replay {
 
         if self.last == self.start {
             // Skip the entries that the snapshot covers on this thread. They may fill a long file,
-            // and need no batching.
-            reader.skip_through(self.start);
+            // and need no batching. The last one stays, for its digest.
+            reader.skip_through(Zxid(self.start.0 - 1));
         }
         self.replay_to_end(&mut reader, path, position, progress)?;
 
@@ -348,9 +348,15 @@ impl Replay {
             return Err(self.finding(Case::LogUndecodable, path, at, detail).into());
         };
 
+        // The entry is already in memory and bounds its fields, so a limit would gain nothing.
+        let decoded = LogEntry::decode(entry.payload, Limits::new(u32::MAX, 0));
+
         // The snapshot covers old entries only at the start. Later, they are out of order.
         let nothing_applied = self.last == self.start;
         if nothing_applied && zxid <= self.start {
+            if let Ok(LogEntry { digest: Some(logged), .. }) = decoded {
+                self.tree.compare_digest(logged.tree_digest.cast_unsigned());
+            }
             return Ok(());
         }
 
@@ -363,9 +369,7 @@ impl Replay {
             return Err(self.finding(Case::LogGap, path, at, detail).into());
         }
 
-        // The entry is already in memory and bounds its fields, so a limit would gain nothing.
-        let unlimited = Limits::new(u32::MAX, 0);
-        match LogEntry::decode(entry.payload, unlimited) {
+        match decoded {
             Ok(decoded) if zxid == self.last => self.handle_duplicate(&decoded, entry, path),
             Ok(decoded) => {
                 self.apply(&decoded, entry, path);

@@ -84,6 +84,7 @@ pub struct Tree {
     pub(crate) digest_log: VecDeque<(Zxid, u64)>,
     pub(crate) path_bytes: usize,
     has_portable_digest: bool,
+    has_matched_last_digest: bool,
     /// The paths that have had a high sequence counter. Their znodes may have been deleted since.
     high_counters: BTreeSet<String>,
     pub(crate) data_bytes: usize,
@@ -134,6 +135,7 @@ impl Tree {
             digest_log: VecDeque::new(),
             path_bytes: 1,
             has_portable_digest: true,
+            has_matched_last_digest: false,
             high_counters: BTreeSet::new(),
             data_bytes: 0,
             longest_value_bytes: 0,
@@ -217,6 +219,19 @@ impl Tree {
     #[must_use]
     pub fn has_portable_digest(&self) -> bool {
         self.has_portable_digest
+    }
+
+    /// Compares the tree with the digest of the log entry that it ends with. Returns its own digest
+    /// minus that one.
+    pub fn compare_digest(&mut self, logged: u64) -> u64 {
+        self.has_matched_last_digest = self.digest == logged;
+        self.digest.wrapping_sub(logged)
+    }
+
+    /// True if the last [`Tree::compare_digest`] has found no difference.
+    #[must_use]
+    pub fn has_matched_last_digest(&self) -> bool {
+        self.has_matched_last_digest
     }
 
     /// The path and the value of each sequence counter that has used half of its range.

@@ -215,7 +215,7 @@ impl Tree {
 
         let Some(logged) = entry.digest else { return Replayed::Applied };
         let expected = logged.tree_digest.cast_unsigned();
-        if expected == self.digest {
+        if self.compare_digest(expected) == 0 {
             self.log_digest(zxid);
             return Replayed::Applied;
         }

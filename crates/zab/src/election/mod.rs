@@ -94,12 +94,14 @@ struct Found {
     defectors: Option<BTreeSet<ServerId>>,
     /// The epoch in the leader's latest vote. A repeated, older one may have decided the election.
     leader_epoch: Epoch,
+    /// The voters that had cast the winning vote when this server decided.
+    supporters: BTreeSet<ServerId>,
 }
 
 impl Found {
-    fn new(notification: Notification) -> Found {
+    fn new(notification: Notification, supporters: BTreeSet<ServerId>) -> Found {
         let leader_epoch = notification.vote.epoch;
-        Found { notification, defectors: Some(BTreeSet::new()), leader_epoch }
+        Found { notification, defectors: Some(BTreeSet::new()), leader_epoch, supporters }
     }
 }
 
@@ -222,7 +224,7 @@ impl Election {
         self.is_appointed = false;
         let notification =
             Notification { state: self.state_under(vote, ctx), vote, round: self.round };
-        self.stage = Stage::Found(Found::new(notification));
+        self.stage = Stage::Found(Found::new(notification, BTreeSet::new()));
     }
 
     /// Takes the leader that the evidence of all voters names. It needs no votes, so it is not
@@ -488,6 +490,12 @@ impl Election {
         Some(found.leader_epoch)
     }
 
+    /// The other voters that have voted for the elected leader. Its history is as new as theirs.
+    pub fn supporters(&self) -> impl Iterator<Item = ServerId> {
+        let found = if let Stage::Found(found) = &self.stage { Some(found) } else { None };
+        found.into_iter().flat_map(|found| found.supporters.iter().copied())
+    }
+
     /// Records that a server has connected as a learner, which overrides its earlier notifications.
     pub fn record_follower(&mut self, by: ServerId) {
         if let Stage::Found(Found { defectors: Some(defectors), .. }) = &mut self.stage {
@@ -679,13 +687,12 @@ impl Election {
         self.round = round;
         let found = Notification { state: self.state_under(vote, ctx), vote, round };
 
-        let knows =
-            |voter| search.tally.get(voter).is_some_and(|notification| notification.vote == vote);
+        let agrees = |voter: &ServerId| search.tally.get(*voter).is_some_and(|it| it.vote == vote);
         let others = ctx.config.voters().filter(|voter| *voter != self.me);
-        let unaware = others.filter(|voter| !knows(*voter));
-        self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));
+        let (supporters, unaware): (BTreeSet<_>, _) = others.partition(agrees);
+        self.effects.extend(unaware.into_iter().map(|voter| Effect::Notify(voter, found)));
 
-        self.stage = Stage::Found(Found::new(found));
+        self.stage = Stage::Found(Found::new(found, supporters));
         self.effects.push_back(Effect::Elected(vote));
     }
 }

@@ -311,6 +311,11 @@ impl Leader {
         }
 
         self.epoch_acks.insert(voter);
+        if last > Zxid::ZERO {
+            self.intact_voters.insert(voter);
+        } else {
+            self.intact_voters.remove(&voter);
+        }
         Ok(())
     }
 

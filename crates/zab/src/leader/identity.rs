@@ -27,24 +27,21 @@ impl Leader {
 
     /// Records a fork if this leader may lack acknowledged writes, or is about to drop them for a
     /// restore.
+    ///
+    /// A quorum has accepted the epoch, and each of its ACKEPOCHs shows whether that voter has data.
+    /// So the intact voters are no quorum only if one is known to lack data. A voter of which nothing
+    /// is known does not make up for that, since it may have the only other copy of a write.
     pub(super) fn record_fork<P>(&self, ctx: &mut Context<'_, P>) {
+        let is_intact = |voter| self.intact_voters.contains(&voter);
+        let may_lack_writes = self.initial > Zxid::ZERO && !has_quorum(true, is_intact, ctx);
         let is_restore = ctx.restore.is_some_and(|restore| restore.zxid.epoch() == self.epoch);
-        let may_lack_writes = ctx.identity.as_ref().is_some_and(|state| state.may_lack_writes);
-        if is_restore || may_lack_writes || self.needs_empty_java_voter(ctx) {
-            ctx.change_identity(|state| state.record_fork(self.initial, self.epoch));
+
+        if is_restore || may_lack_writes {
+            ctx.change_identity(|state| {
+                state.may_lack_writes = may_lack_writes;
+                state.record_fork(self.initial, self.epoch);
+            });
         }
-    }
-
-    /// A Java voter reports no evidence in the election, so only its ACKEPOCH shows that it is
-    /// empty.
-    fn needs_empty_java_voter<P>(&self, ctx: &Context<'_, P>) -> bool {
-        let is_empty = self.learners.select(|learner| learner.last() <= Some(Zxid::ZERO));
-        let is_empty_java = |voter| is_empty(voter) && self.learners.report(voter).is_none();
-        let counts = |voter| self.epoch_acks.contains(&voter) && !is_empty_java(voter);
-
-        self.initial > Zxid::ZERO
-            && self.epoch_acks.iter().any(|voter| is_empty_java(*voter))
-            && !has_quorum(true, counts, ctx)
     }
 
     /// Proposes or commits the id, if the learners' reports allow that.

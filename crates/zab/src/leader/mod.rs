@@ -67,6 +67,9 @@ pub(crate) struct Leader {
     ahead: AheadLearners,
     /// The other voters that have accepted the epoch. An entry stays even if the link is lost.
     epoch_acks: BTreeSet<ServerId>,
+    /// The other voters that are known to have intact data, and no newer history than this server:
+    /// from their votes in this election, or from ACKEPOCH.
+    intact_voters: BTreeSet<ServerId>,
     /// The servers known to share this leader's epoch-0 history, if it has one.
     joined: BTreeSet<ServerId>,
     /// This server's `currentEpoch` when it was elected.
@@ -109,13 +112,19 @@ fn with_leader<P, F: Fn(ServerId) -> bool>(
 }
 
 impl Leader {
-    pub(crate) fn new(epochs: &EpochState, initial: Zxid, due_ms: i64) -> Leader {
+    pub(crate) fn new(
+        epochs: &EpochState,
+        initial: Zxid,
+        intact_voters: BTreeSet<ServerId>,
+        due_ms: i64,
+    ) -> Leader {
         Leader {
             phase: Phase::AwaitingLearners,
             epoch: epochs.last_used(),
             learners: LearnerSet::default(),
             ahead: AheadLearners::default(),
             epoch_acks: BTreeSet::new(),
+            intact_voters,
             joined: BTreeSet::new(),
             previous_epoch: epochs.current(),
             initial,

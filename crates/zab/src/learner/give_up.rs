@@ -2,7 +2,7 @@
 
 use base::{Epoch, Zxid};
 
-use super::{Learner, Phase};
+use super::{Learner, Phase, SnapshotRequest};
 use crate::context::Context;
 use crate::contract::Effect;
 use crate::history::History;
@@ -33,7 +33,7 @@ impl Learner {
 
     /// Drops the DIFF after `keep`. This server has acknowledged none of it.
     pub(crate) fn reject_diff<P: Clone>(
-        &mut self,
+        &self,
         keep: Zxid,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
@@ -46,8 +46,18 @@ impl Learner {
             history.truncate(keep, ctx.next_generation());
             ctx.effects.push_back(Effect::Truncate(history.position(keep)));
         }
+    }
 
-        self.shared = Some(Zxid::NONE);
+    /// The request with which the next attempt begins, if this one cannot use the server's data.
+    pub(crate) fn next_request<P: Clone>(
+        &self,
+        history: &History<P>,
+        has_snapshot: bool,
+    ) -> SnapshotRequest {
+        // After a DIFF or TRUNC, the log has only what the leader has confirmed or sent.
+        let continues_log = self.accepts_transactions() && !has_snapshot;
+        let shared = if continues_log { Some(history.last()) } else { self.shared };
+        SnapshotRequest { epoch: self.link.epoch, shared: shared.unwrap_or(Zxid::NONE) }
     }
 
     /// Compares the history that a snapshot at `received` replaces with the leader's.

@@ -115,7 +115,7 @@ pub(crate) struct Learner {
     /// The proposals to acknowledge once the epoch is established, unless this server observes.
     pending_acks: PendingAcks,
     snapshot_request: Option<SnapshotRequest>,
-    /// As in [`IdentityReport::shared`]. A leader's DIFF or TRUNC shows it too.
+    /// As in [`IdentityReport::shared`]. A leader's TRUNC shows it too.
     shared: Option<Zxid>,
     /// The longest tail that counts as routine under this leader.
     in_flight_max: u32,
@@ -325,6 +325,11 @@ impl Learner {
         Ok(())
     }
 
+    /// True once the leader's transactions continue this server's log or a received snapshot.
+    pub(crate) fn accepts_transactions(&self) -> bool {
+        self.phase.accepts_transactions()
+    }
+
     /// True once NEWLEADER has arrived.
     pub(crate) fn has_new_leader(&self) -> bool {
         self.phase.accepts_transactions() && self.phase != Phase::ReceivingDiff
@@ -337,7 +342,6 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) {
         self.enter(Phase::ReceivingDiff);
-        self.shared = Some(history.last());
         mutant!(EpochBeforeHistory, ctx.save_current_epoch(self.link.epoch));
 
         // A Java leader sends the start of its epoch if nothing is committed in it yet.
@@ -547,11 +551,6 @@ impl Learner {
     /// True if this server asks for a snapshot. That is known once LEADERINFO has arrived.
     pub(crate) fn requests_snapshot(&self) -> bool {
         self.snapshot_request.is_some()
-    }
-
-    /// The request with which the next attempt begins, if this one cannot use the server's data.
-    pub(crate) fn next_request(&self) -> SnapshotRequest {
-        SnapshotRequest { epoch: self.link.epoch, shared: self.shared.unwrap_or(Zxid::NONE) }
     }
 
     /// True from the leader's DIFF, TRUNC or SNAP until NEWLEADER is acknowledged.

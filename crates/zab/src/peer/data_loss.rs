@@ -20,26 +20,17 @@ use crate::evidence::Evidence;
 use crate::vote::Vote;
 
 impl<P: Clone> Peer<P> {
-    /// True if this server leads, and the voters with intact data at its election were no quorum.
-    /// The others may have lost writes that it lacks.
+    /// True if this server leads, and the voters that were known to have intact data at the start
+    /// of its epoch were no quorum. The others may have lost writes that it lacks.
     #[must_use]
     pub fn may_lack_writes(&self) -> bool {
         self.identity.as_ref().is_some_and(|state| state.may_lack_writes)
     }
 
-    /// Decides [`Peer::may_lack_writes`] as a role begins. A voter that arrives later with all its
-    /// data must not change that.
-    pub(super) fn record_missing_data(&mut self, leader: ServerId) {
-        let lacks_data = |voter| self.evidence_of(voter).is_some_and(|it| !it.has_intact_data());
-        let is_present = |voter| voter == self.me || self.last_report(voter).is_some();
-        let may_lack_writes = leader == self.me
-            && self.history.last() > Zxid::ZERO
-            && self.config.voters().any(lacks_data)
-            && !self.config.is_election_quorum(|voter| is_present(voter) && !lacks_data(voter));
-
-        if let Some(state) = &mut self.identity {
-            state.may_lack_writes = may_lack_writes;
-        }
+    /// True if the voter's last notification has shown intact data. Otherwise it lacks data, or
+    /// that is unknown: it runs Java, still has a leader, or has not been heard.
+    pub(super) fn has_intact_data(&self, voter: ServerId) -> bool {
+        self.evidence_of(voter).is_some_and(Evidence::has_intact_data)
     }
 
     /// The evidence of a voter that has no leader, and is ready to take one.
@@ -128,12 +119,6 @@ impl<P: Clone> Peer<P> {
         self.update_least_history(now_ms);
     }
 
-    /// True if the looking voters with intact data are a quorum.
-    pub(super) fn can_elect(&self) -> bool {
-        let has_data = |voter| self.evidence_of(voter).is_some_and(Evidence::has_intact_data);
-        self.config.is_election_quorum(has_data)
-    }
-
     /// The voter that the evidence makes the leader. All voters come to the same result.
     fn find_leader_by_evidence(&self) -> Option<(ServerId, Evidence)> {
         // A voter without evidence may have had more than all the others.
@@ -141,7 +126,7 @@ impl<P: Clone> Peer<P> {
         let all: Vec<_> = self.config.voters().map(evidence).collect::<Option<_>>()?;
 
         // Voters with intact data that are a quorum hold an ordinary election.
-        if self.can_elect() {
+        if self.config.is_election_quorum(|voter| self.has_intact_data(voter)) {
             return None;
         }
 

@@ -66,6 +66,8 @@ pub struct Peer<P> {
     /// The number of consecutive failed attempts to lead or learn.
     failures: u32,
     snapshot_request: Option<SnapshotRequest>,
+    /// The last leader whose history this process has accepted, its epoch, and when that link ended.
+    last_followed: Option<(ServerId, Epoch, i64)>,
     /// `None` unless followers serve observers.
     masters: Option<MasterRotation>,
     /// When the oracle's last yes expires; `None` after a no.
@@ -112,6 +114,7 @@ impl<P: Clone> Peer<P> {
             early_learners: BTreeMap::new(),
             failures: 0,
             snapshot_request: None,
+            last_followed: None,
             masters: observer_master_seed.map(MasterRotation::new),
             authorized_until_ms: None,
             restore: None,

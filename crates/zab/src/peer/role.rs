@@ -68,6 +68,12 @@ impl Role {
         self.link().filter(|_| matches!(self, Role::Following(_) | Role::Observing(_)))
     }
 
+    /// The link to the leader, once this server has accepted its DIFF, TRUNC or snapshot.
+    pub(crate) fn accepted_link(&self) -> Option<&LeaderLink> {
+        let Role::Learning(learner) = self else { return self.serving_link() };
+        learner.accepts_transactions().then_some(&learner.link)
+    }
+
     pub(crate) fn serving_link_mut(&mut self) -> Option<&mut LeaderLink> {
         let (Role::Following(Follower { link, .. }) | Role::Observing(Observer { link })) = self
         else {

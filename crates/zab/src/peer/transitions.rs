@@ -71,6 +71,12 @@ impl<P: Clone> Peer<P> {
             self.epochs.allow_reuse(self.role.failover_timeout_ms().is_some());
         }
 
+        if let Some(link) = self.role.accepted_link() {
+            self.last_followed = Some((link.elected, link.epoch, now_ms));
+        }
+        if let Some(state) = &mut self.identity {
+            state.may_lack_writes = false;
+        }
         self.role.change_to(Role::Looking);
 
         // A snapshot that is not installed is dropped, so the next vote must stand for the files
@@ -151,7 +157,6 @@ impl<P: Clone> Peer<P> {
     /// Starts to lead, or connects to the elected leader.
     pub(super) fn enter_role(&mut self, now_ms: i64, leader: ServerId) {
         self.election.set_successor(false);
-        self.record_missing_data(leader);
         if leader == self.me {
             self.start_leading(now_ms);
             return;
@@ -203,9 +208,17 @@ impl<P: Clone> Peer<P> {
             return;
         }
 
+        // A voter that took no part in this election may have logged more since its last report.
+        let supporters = self.election.supporters();
+        let intact = supporters.filter(|voter| self.has_intact_data(*voter)).collect();
+        mutant!(
+            OldReportsCount,
+            let intact = self.config.voters().filter(|it| self.last_report(*it).is_some()).collect()
+        );
+
         let due_ms = now_ms + self.timing.init_ms;
         let initial = self.history.last();
-        self.role.change_to(Role::Leading(Leader::new(&self.epochs, initial, due_ms)));
+        self.role.change_to(Role::Leading(Leader::new(&self.epochs, initial, intact, due_ms)));
         for (server, info) in core::mem::take(&mut self.early_learners) {
             self.handle_packet(now_ms, server, Packet::LearnerInfo(info));
         }
@@ -233,10 +246,17 @@ impl<P: Clone> Peer<P> {
             return;
         };
 
+        if reason == LeaderLostReason::CommitsLost && self.may_lag(&learner.link, now_ms) {
+            let cause = ElectionCause::LeaderLost(LeaderLostReason::CommitsUnapplied);
+            self.start_election(now_ms, Some(cause));
+            return;
+        }
+
         // A learner can ask for a snapshot only in ACKEPOCH, so it needs a new link.
         let LeaderLink { leader, elected, .. } = learner.link;
+        let request = learner.next_request(&self.history, self.replaced.is_some());
         if reason == LeaderLostReason::NeedsSnapshot {
-            self.snapshot_request = Some(learner.next_request());
+            self.snapshot_request = Some(request);
             self.effects.push_back(Effect::Disconnect(leader, None));
             self.connect(now_ms, leader, elected);
             return;
@@ -244,9 +264,20 @@ impl<P: Clone> Peer<P> {
 
         // The same leader would send the same DIFF or TRUNC again.
         if matches!(reason, LeaderLostReason::Gap | LeaderLostReason::CommitsLost) {
-            self.snapshot_request = Some(learner.next_request());
+            self.snapshot_request = Some(request);
         }
         self.start_election(now_ms, Some(cause));
+    }
+
+    /// True if a leader that seems to lack this server's commits may just not have applied them.
+    /// Java compares a learner's log with its tree, which lags behind its commits under load. After
+    /// `initLimit`, a quorum that was put back to older files is the likelier cause.
+    fn may_lag(&self, link: &LeaderLink, now_ms: i64) -> bool {
+        self.last_followed.is_some_and(|(leader, epoch, left_at_ms)| {
+            (leader, epoch) == (link.elected, link.epoch)
+                && !link.knows_ids
+                && now_ms < left_at_ms + self.timing.init_ms
+        })
     }
 
     pub(super) fn end_hand_over(&mut self, now_ms: i64) {

@@ -100,6 +100,73 @@ fn a_gap_in_a_diff_makes_the_learner_ask_for_a_snapshot() {
     );
 }
 
+/// Has a learner that has lost its link find [`LEADER`] again, up to ACKEPOCH.
+fn rejoin(peer: &mut Peer<u32>, epoch: Epoch) {
+    join(peer);
+    peer.handle(TIMING.backoff_ms_max + 1, Input::Tick);
+    handle(peer, Input::Connected(LEADER));
+    receive(peer, Packet::LeaderInfo(epoch, Capabilities::NONE));
+}
+
+/// Sends a DIFF with this many transactions of epoch 6, and returns the last one.
+fn send_diff(peer: &mut Peer<u32>, count: i64) -> Zxid {
+    let start = Epoch(6).start_zxid().0;
+    receive(peer, Packet::LeaderInfo(Epoch(6), Capabilities::NONE));
+    receive(peer, Packet::Diff(Zxid(start + count)));
+
+    for zxid in (1..=count).map(|counter| Zxid(start + counter)) {
+        let effects = receive(peer, Packet::Proposal(zxid, 7));
+        persist(peer, &effects);
+        receive(peer, Packet::Commit(zxid));
+    }
+    Zxid(start + count)
+}
+
+#[test]
+fn what_a_diff_has_brought_before_its_gap_is_not_lost() {
+    for (count, commits_early) in [(i64::from(TIMING.in_flight_max) + 1, false), (2, true)] {
+        let mut peer = learner(Zxid(5 << 32 | 12));
+        let last = send_diff(&mut peer, count);
+        if commits_early {
+            handle(&mut peer, Input::HistoryFull);
+        }
+        receive(&mut peer, Packet::Proposal(Zxid(last.0 + 2), 7));
+
+        rejoin(&mut peer, Epoch(6));
+        let effects = receive(&mut peer, Packet::Snap(Zxid(last.0 + 2)));
+        let [Effect::ReceiveSnapshot(position)] = effects[..] else { panic!("{effects:?}") };
+        handle(&mut peer, Input::SnapshotReceived(position));
+        assert_eq!(peer.replaced_overlap(), Overlap::Contained, "after {count}");
+    }
+}
+
+/// A Java leader commits a transaction before it applies it, and compares a learner's log with what
+/// it has applied.
+#[test]
+fn a_trunc_of_commits_is_tried_again_only_under_the_leader_that_has_just_sent_them() {
+    for (epoch, trunc_at_ms, is_lost) in
+        [(6, 2, false), (6, TIMING.init_ms, false), (6, TIMING.init_ms + 1, true), (7, 1, true)]
+    {
+        let mut peer = learner(Zxid(5 << 32 | 12));
+        let last = send_diff(&mut peer, 2);
+        receive(&mut peer, Packet::NewLeader(Epoch(6), None));
+        receive(&mut peer, Packet::UpToDate);
+        handle(&mut peer, Input::Disconnected(LEADER));
+
+        // A failed attempt does not extend the time.
+        let trunc = Input::Received(LEADER, Packet::Trunc(Zxid(last.0 - 1)));
+        for (epoch, now_ms) in [(6, trunc_at_ms - 1), (epoch, trunc_at_ms)] {
+            rejoin(&mut peer, Epoch(epoch));
+            peer.handle(now_ms, trunc.clone());
+        }
+
+        let lost = Effect::Looking(Some(ElectionCause::LeaderLost(LeaderLostReason::CommitsLost)));
+        let effects = Vec::from_iter(core::iter::from_fn(|| peer.poll_effect()));
+        assert_eq!(effects.contains(&lost), is_lost, "epoch {epoch} at {trunc_at_ms}: {effects:?}");
+        assert_eq!(peer.history().last(), last);
+    }
+}
+
 /// Proposals may arrive faster than the disk fsyncs. Only the entries before NEWLEADER must be
 /// durable.
 #[test]

@@ -91,6 +91,7 @@ const DIRECTED_MUTANTS: &[Mutant] = &[
     Mutant::LagClosesConnections,
     Mutant::DiffUnchecked,
     Mutant::ForkIgnored,
+    Mutant::OldReportsCount,
     Mutant::UnknownEpochIsLost,
     // The recipes also read the clock, which hides it from programs that hold a lock only briefly.
     Mutant::LossOverlooked,

@@ -1,5 +1,5 @@
-//! Seeded walks of stops, starts, writes and wipes on three members. The members keep only two
-//! transactions in memory, so they must compare their histories from what their files show.
+//! Seeded walks of stops, starts, writes, hangs and wipes on three members. The members keep only
+//! two transactions in memory, so they must compare their histories from what their files show.
 //!
 //! A failure prints the walk as a script.
 
@@ -65,7 +65,7 @@ impl Walk {
     fn take_step(&mut self, may_wipe: bool) {
         let [one, other] = self.running();
         let down = self.down;
-        match self.prng.pick(if may_wipe { 7 } else { 6 }) {
+        match self.prng.pick(if may_wipe { 8 } else { 6 }) {
             0 | 1 => _ = self.run(&format!("crash {one},{other}; start {one},{other}")),
             // An epoch then ends within a log file.
             2 | 3 => _ = self.run(&format!("fault {one} reset")),
@@ -75,20 +75,42 @@ impl Walk {
                 self.down = one;
             }
             // The stale member and an empty one elect a leader.
-            _ => {
+            6 => {
                 self.run(&format!("crash {one},{other}"));
                 self.forget_last_copies(one);
                 self.run(&format!("wipe {one}; start {down},{one}; tick 2000"));
                 self.down = other;
             }
+            _ => self.hang_leader_and_wipe(),
         }
 
         self.run("tick 1000");
         self.write();
     }
 
+    /// A member that has fallen behind and an empty one replace a leader that hangs. The leader's
+    /// connections stay open, so the others keep its last notification.
+    fn hang_leader_and_wipe(&mut self) {
+        self.run(&format!("start {}; tick 1000", self.down));
+        let leads = |host: &usize| self.run(&format!("status {host}")).contains("Leading");
+        self.down = HOSTS.into_iter().find(leads).unwrap_or(self.down);
+        let leader = self.down;
+        let [behind, wiped] = self.running();
+
+        self.run(&format!("partition {leader}>{behind}"));
+        self.write_at(wiped);
+
+        self.run(&format!("pause {leader}; crash {wiped}"));
+        self.forget_last_copies(wiped);
+        self.run(&format!("wipe {wiped}; start {wiped}; tick 9000; crash {leader}; heal"));
+    }
+
     fn write(&mut self) {
         let [host, _] = self.running();
+        self.write_at(host);
+    }
+
+    fn write_at(&mut self, host: usize) {
         if self.run(&format!("status {host}")).contains("Looking") {
             return;
         }

@@ -25,6 +25,26 @@ struct Mismatch {
     previous: Zxid,
 }
 
+/// The state of the check of one DIFF.
+pub(super) struct DiffCheck {
+    forecast: DigestForecast,
+    /// True if the last digest has matched, although the tree has had a path that is not ASCII. Its
+    /// author hashes such paths in UTF-8, which not every Java server does (C-222).
+    is_charset_confirmed: bool,
+    /// True once a digest of this DIFF has matched.
+    has_matched: bool,
+}
+
+impl DiffCheck {
+    fn new(tree: &Tree) -> DiffCheck {
+        DiffCheck {
+            forecast: DigestForecast::new(tree),
+            is_charset_confirmed: tree.has_matched_last_digest() && !tree.has_portable_digest(),
+            has_matched: false,
+        }
+    }
+}
+
 impl QuorumMember {
     /// Where the log ended before the current DIFF, if that is to be checked.
     fn checked_diff(&self) -> Option<Zxid> {
@@ -33,7 +53,7 @@ impl QuorumMember {
 
     /// True while the check of the current DIFF waits for the tree.
     pub(super) fn awaits_diff_check(&self) -> bool {
-        self.checked_diff().is_some() && self.forecast.is_none()
+        self.checked_diff().is_some() && self.diff_check.is_none()
     }
 
     /// Checks the DIFF up to its `next` transaction, which is not logged yet. Returns false if a
@@ -47,7 +67,10 @@ impl QuorumMember {
     ) -> bool {
         let Some(mismatch) = self.find_mismatch(current, next) else { return true };
 
-        self.forecast = None;
+        let has_matched = self.diff_check.take().is_some_and(|check| check.has_matched);
+        if let Some(leader) = self.peer.syncs_with() {
+            self.digests.record_diff_mismatch(leader, mismatch.previous, has_matched);
+        }
         self.handle_zab_input(role, now, Input::DiffMismatch(mismatch.previous));
 
         let continues = self.peer.syncs_with().is_some();
@@ -71,31 +94,34 @@ impl QuorumMember {
         };
 
         // A tree with truncated transactions is about to be reloaded.
-        if self.forecast.is_none() && tree.last_zxid() > start {
+        if self.diff_check.is_none() && tree.last_zxid() > start {
             return None;
         }
-        let forecast = self.forecast.get_or_insert_with(|| Box::new(DigestForecast::new(tree)));
+        let check = self.diff_check.get_or_insert_with(|| Box::new(DiffCheck::new(tree)));
         if tree.options().digest_disabled {
             return None;
         }
 
         let history = self.peer.history();
-        let logged = history.after(forecast.last_zxid()).map(|(zxid, entry)| (*zxid, entry));
+        let logged = history.after(check.forecast.last_zxid()).map(|(zxid, entry)| (*zxid, entry));
         for (zxid, entry) in logged.chain(next.filter(|(zxid, _)| history.continues_with(*zxid))) {
             // A malformed transaction ends the link anyway.
             let entry = LogEntry::decode(entry, tree.options().limits).ok();
             let entry = entry.filter(|entry| entry.header.zxid == zxid)?;
-            let previous = forecast.last_zxid();
-            forecast.add(tree, &entry);
+            let previous = check.forecast.last_zxid();
+            check.forecast.add(tree, &entry);
 
-            // Only a Rookeeper leader is known to hash paths in UTF-8.
-            let is_comparable =
-                forecast.is_portable() || self.leader_capabilities != Capabilities::NONE;
-            let expected = entry.digest.map(|digest| digest.tree_digest.cast_unsigned());
-            let differs = expected.is_some_and(|expected| expected != forecast.digest());
-            if differs && is_comparable && zxid > start {
+            let Some(expected) = entry.digest else { continue };
+            let matches = expected.tree_digest.cast_unsigned() == check.forecast.digest();
+            let is_comparable = check.forecast.is_portable()
+                || check.is_charset_confirmed
+                || self.leader_capabilities != Capabilities::NONE;
+            if !matches && is_comparable && zxid > start {
                 return Some(Mismatch { zxid, previous: previous.max(start) });
             }
+
+            check.is_charset_confirmed = matches && !check.forecast.is_portable();
+            check.has_matched |= matches && zxid > start;
         }
         None
     }

@@ -19,12 +19,13 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{Capabilities, Epoch, Now, ServerId, Zxid, mutant};
-use tree::{DigestForecast, Tree};
+use tree::Tree;
 use zab::{
     ConfigState, InitialState, Input, LogPosition, Membership, Packet, Peer, QuorumConfig,
     ReconfigRules, TreeDigest,
 };
 
+use self::diff_check::DiffCheck;
 pub(crate) use self::inputs::SessionMessage;
 use self::tree_stage::TreeStage;
 use super::activation::ActivationGate;
@@ -96,10 +97,8 @@ pub(crate) struct QuorumMember {
     reported_tree: Option<TreeDigest>,
     /// The tree from the files or from the last snapshot, if that ends at the start of an epoch.
     first_tree: Option<TreeDigest>,
-    /// The voters whose last FOLLOWERINFO had a tree of this server's history.
-    matching_voters: BTreeSet<ServerId>,
-    /// The state of the check of the current DIFF, once that has begun.
-    forecast: Option<Box<DigestForecast>>,
+    /// `None` until the check of the current DIFF has begun.
+    diff_check: Option<Box<DiffCheck>>,
     tree_stage: TreeStage,
     /// The number and the size of the transactions that the current synchronization has brought.
     synced_entries: usize,
@@ -159,8 +158,7 @@ impl QuorumMember {
             digests: DigestMonitor::default(),
             reported_tree: None,
             first_tree: None,
-            matching_voters: BTreeSet::new(),
-            forecast: None,
+            diff_check: None,
             tree_stage: TreeStage::Loaded,
             synced_entries: 0,
             synced_bytes: 0,
@@ -293,7 +291,7 @@ impl QuorumMember {
 
         self.epoch_start = epoch.start_zxid();
         self.digests.handle_epoch_established();
-        self.forecast = None;
+        self.diff_check = None;
 
         // Until now the tree may have had uncommitted transactions, which no snapshot may contain
         // (ZOOKEEPER-1549).

@@ -29,7 +29,7 @@ impl QuorumMember {
         }
         self.update_blank(tree);
 
-        self.forecast = None;
+        self.diff_check = None;
         self.synced_entries = 0;
         self.synced_bytes = 0;
         self.handle_zab_input(role, now, Input::Connected(leader));
@@ -47,11 +47,6 @@ impl QuorumMember {
         let check = info
             .tree
             .map(|learner| check_tree(learner, tree, self.peer.history(), self.first_tree));
-        if check == Some(TreeCheck::Matches) && self.peer.config().is_voter(from) {
-            self.matching_voters.insert(from);
-        } else {
-            self.matching_voters.remove(&from);
-        }
 
         // A mismatch does not tell which tree is wrong. ZAB learns of it, and sends a snapshot,
         // only if the learner's tree is freshly restored or a quorum has this server's.
@@ -82,7 +77,7 @@ impl QuorumMember {
     }
 
     fn electorate(&self) -> Electorate<'_> {
-        let learners = self.peer.learners().map(|it| it.server).collect();
+        let learners = self.peer.learners().map(|it| (it.server, it.has_matching_tree)).collect();
         Electorate { quorum: &self.peer.config().quorum, leader: self.peer.id(), learners }
     }
 
@@ -91,11 +86,7 @@ impl QuorumMember {
         let mut voters = self.electorate();
         voters.learners.remove(&learner);
 
-        let Some(leader) = role.leader_mut() else { return false };
-        for voter in &self.matching_voters {
-            leader.arbiter.record_match_at_join(*voter);
-        }
-        leader.arbiter.is_confirmed(Zxid::ZERO, &voters)
+        role.leader_mut().is_some_and(|leader| leader.arbiter.is_confirmed(Zxid::ZERO, &voters))
     }
 
     /// True if the tree from the files may be the result of a restore, and has never matched.

@@ -236,6 +236,8 @@ impl QuorumMember {
             Overlap::Contained | Overlap::InFlightAfter(_) | Overlap::Unreported if may_differ => {
                 Overlap::Unknown
             }
+            // The leader's later digests were wrong, or its tree is.
+            Overlap::Contained if self.digests.replaces_diff() => Overlap::Unreported,
             overlap @ (Overlap::Contained
             | Overlap::InFlightAfter(_)
             | Overlap::LostAfter(_)

@@ -56,6 +56,8 @@ pub struct LearnerStatus {
     pub is_observer: bool,
     /// True once it has acknowledged NEWLEADER.
     pub is_synced: bool,
+    /// True if it has connected with a tree of this server's history.
+    pub has_matching_tree: bool,
 }
 
 /// When and how a learner is sent each transaction.
@@ -283,6 +285,7 @@ impl LearnerSet {
             server,
             is_observer: learner.is_observer(),
             is_synced: learner.is_synced(),
+            has_matching_tree: learner.has_matching_tree,
         })
     }
 
