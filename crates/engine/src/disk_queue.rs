@@ -2,14 +2,14 @@
 //!
 //! Consecutive appends are dequeued together for group commit. Any other disk operation is a
 //! barrier: appends are never reordered across it.
+//!
+//! A write has no more than the log takes with one fsync, unless it is a single transaction. So the
+//! start of a backlog does not wait for its end, and a slow disk shows its progress to the core.
 
 use std::collections::VecDeque;
 
 use node::{AppendBatch, DiskOp};
-
-/// Size limit of one write, exceeded by at most one batch, so that the start of a long backlog does
-/// not wait for its end.
-const WRITE_BYTES_MAX: usize = 8 << 20;
+use storage::{FRAME_BYTES, UNSYNCED_BYTES_MAX};
 
 /// A batch of transactions in the queue.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub struct DiskQueue {
     /// Bytes queued, and bytes being written.
     waiting_bytes: usize,
     writing_bytes: usize,
-    /// The size of the last `Work::Batches` in the queue.
+    /// The size in the log of the last `Work::Batches` in the queue.
     last_bytes: usize,
     /// Total numbers of batches pushed, taken and written.
     pushed: u64,
@@ -50,16 +50,30 @@ pub struct DiskQueue {
     arrived: u64,
 }
 
+fn logged_bytes(append: &AppendBatch) -> usize {
+    append.bytes.len() + append.entries.len() * FRAME_BYTES
+}
+
 impl DiskQueue {
     /// Queues transactions, unless the queue is closed. Dropping them is safe: they are never
     /// reported as durable, so nothing depends on them.
-    pub fn push_append(&mut self, append: AppendBatch, now_ms: i64) {
+    pub fn push_append(&mut self, mut append: AppendBatch, now_ms: i64) {
         if self.is_closed {
             return;
         }
 
-        let bytes = append.bytes.len();
-        self.waiting_bytes += bytes;
+        while logged_bytes(&append) > UNSYNCED_BYTES_MAX && append.entries.len() > 1 {
+            let ends =
+                (1..).zip(&append.entries).map(|(count, (_, end))| end + count * FRAME_BYTES);
+            let count = ends.take_while(|end| *end <= UNSYNCED_BYTES_MAX).count();
+            self.push_batch(append.split_to(count.max(1)), now_ms);
+        }
+        self.push_batch(append, now_ms);
+    }
+
+    fn push_batch(&mut self, append: AppendBatch, now_ms: i64) {
+        let bytes = logged_bytes(&append);
+        self.waiting_bytes += append.bytes.len();
         self.pushed += 1;
         self.arrived += append.entries.len() as u64;
 
@@ -67,7 +81,7 @@ impl DiskQueue {
         // such as the truncation that it must follow.
         let batch = QueuedBatch { append, queued_ms: now_ms };
         if let Some(Work::Batches(batches)) = self.queue.back_mut()
-            && self.last_bytes < WRITE_BYTES_MAX
+            && self.last_bytes + bytes <= UNSYNCED_BYTES_MAX
         {
             self.last_bytes += bytes;
             batches.push(batch);
@@ -173,12 +187,32 @@ mod tests {
     #[test]
     fn long_backlog_is_written_in_parts_and_in_order() {
         let queue = &mut DiskQueue::default();
-        (1..=5).for_each(|number| push(queue, number, WRITE_BYTES_MAX / 2));
+        (1..=5).for_each(|number| push(queue, number, UNSYNCED_BYTES_MAX / 2 - FRAME_BYTES));
         queue.push_op(DiskOp::Reload);
         push(queue, 6, 1);
         assert_eq!([(); 3].map(|()| write(queue)), [vec![1, 2], vec![3, 4], vec![5]]);
         assert!(queue.has_ops() && write(queue).is_empty() && !queue.has_ops());
         assert_eq!((write(queue), queue.bytes()), (vec![6], 0));
+    }
+
+    /// The core sees progress only between two writes, so each may take only one fsync.
+    #[test]
+    fn a_long_batch_is_split_into_writes_of_one_fsync() {
+        let entries = Vec::from_iter((1..=9u8).map(|it| (Zxid(it.into()), usize::from(it) << 20)));
+        let bytes = Vec::from_iter((1..=9).flat_map(|number| vec![number; 1 << 20])).into();
+        let position = LogPosition { generation: 0, zxid: Zxid(9) };
+        let queue = &mut DiskQueue::default();
+        queue.push_append(AppendBatch { position, bytes, entries }, 0);
+
+        for last in [3, 6, 9] {
+            let Some(Work::Batches(batches)) = queue.take() else { panic!("{last} is missing") };
+            queue.mark_written();
+
+            let append = &batches[0].append;
+            assert_eq!(append.position.zxid, Zxid(last.into()));
+            assert!(append.payloads().map(|it| it[0]).eq(last - 2..=last));
+        }
+        assert_eq!(queue.bytes(), 0);
     }
 
     #[test]

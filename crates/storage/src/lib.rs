@@ -78,8 +78,8 @@ pub use finding::{Case, Finding, Verdict};
 pub use history::{HistoryFiles, LogStop, VisitEntry, history_start};
 pub use layout::{CREATE_DIRECTORY, Layout};
 pub use log::{
-    LogCursor, LogEnd, LogEntryBytes, LogOptions, LogReader, LogStep, LogWriter, NEEDED_LOGS_MAX,
-    frame_entry, truncate_log,
+    FRAME_BYTES, LogCursor, LogEnd, LogEntryBytes, LogOptions, LogReader, LogStep, LogWriter,
+    NEEDED_LOGS_MAX, UNSYNCED_BYTES_MAX, frame_entry, truncate_log,
 };
 pub use old_files::OldFiles;
 pub use own_files::FileCheck;

@@ -28,6 +28,20 @@ impl AppendBatch {
         })
     }
 
+    /// Removes the first `count` entries, and returns them.
+    ///
+    /// # Panics
+    /// Panics if `count` is 0, or more than the batch has.
+    #[must_use]
+    pub fn split_to(&mut self, count: usize) -> AppendBatch {
+        let entries = Vec::from_iter(self.entries.drain(..count));
+        let (zxid, len) = entries[count - 1];
+        self.entries.iter_mut().for_each(|(_, end)| *end -= len);
+
+        let position = LogPosition { zxid, ..self.position };
+        AppendBatch { position, bytes: self.bytes.split_to(len), entries }
+    }
+
     /// The entries with their zxids, as slices of the batch.
     pub(crate) fn slices(&self) -> impl Iterator<Item = (Zxid, Bytes)> {
         let mut start = 0;

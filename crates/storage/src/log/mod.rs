@@ -49,8 +49,11 @@ pub(crate) const PREFIX_LEN: usize = 12;
 /// The end marker of an entry. A missing marker means a torn write.
 pub(crate) const END_OF_ENTRY: u8 = b'B';
 
+/// What [`frame_entry`] adds to a payload.
+pub const FRAME_BYTES: usize = PREFIX_LEN + 1;
+
 /// The maximum number of bytes written between two fsyncs.
-pub(crate) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
+pub const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 
 /// The header of a log file as Java writes it.
 #[cfg(test)]
@@ -74,7 +77,7 @@ pub(crate) fn header_after(last: Zxid) -> [u8; 16] {
 /// Panics if the payload is 2 GiB or longer, because its length cannot be encoded.
 pub fn frame_entry(payload: &[u8], out: &mut Vec<u8>) {
     let length = i32::try_from(payload.len()).expect("an entry is shorter than 2 GiB");
-    out.reserve(payload.len() + PREFIX_LEN + 1);
+    out.reserve(payload.len() + FRAME_BYTES);
     out.extend_from_slice(&checksum(payload).to_be_bytes());
     out.extend_from_slice(&length.to_be_bytes());
     out.extend_from_slice(payload);
