@@ -4,7 +4,7 @@
 //! Only [`IdentityState::follow`] and [`IdentityState::forget`] replace a committed id, and only
 //! on a server without data.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid, mutant};
@@ -25,6 +25,9 @@ pub(crate) struct IdentityState {
     /// The report in each reachable server's last notification. It is empty for a server that knows
     /// no ids.
     pub(crate) reports: BTreeMap<ServerId, Option<Arc<IdentityReport>>>,
+    /// The reachable servers that have voted for themselves with a history. A Java server shows its
+    /// data only so, and loses none without a restart.
+    pub(crate) candidates: BTreeSet<ServerId>,
     /// The last conflict with each server, and whether it was passed on for the log.
     pub(crate) conflicts: BTreeMap<ServerId, (ForeignServer, bool)>,
     /// True if this server's tree has no znode of a user.
@@ -49,6 +52,7 @@ impl IdentityState {
             stored,
             durable: stored.map(|stored| stored.identity.id),
             reports: BTreeMap::new(),
+            candidates: BTreeSet::new(),
             conflicts: BTreeMap::new(),
             is_blank: false,
             is_disputed: false,

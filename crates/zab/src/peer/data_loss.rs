@@ -27,10 +27,22 @@ impl<P: Clone> Peer<P> {
         self.identity.as_ref().is_some_and(|state| state.may_lack_writes)
     }
 
-    /// True if the voter's last notification has shown intact data. Otherwise it lacks data, or
-    /// that is unknown: it runs Java, still has a leader, or has not been heard.
+    /// True if the voter's notifications have shown intact data. Otherwise it lacks data, or that is
+    /// unknown: it still has a leader, or has not been heard.
     pub(super) fn has_intact_data(&self, voter: ServerId) -> bool {
+        if self.last_report(voter) == Some(None) {
+            return self.identity.as_ref().is_some_and(|state| state.candidates.contains(&voter));
+        }
         self.evidence_of(voter).is_some_and(Evidence::has_intact_data)
+    }
+
+    pub(super) fn record_candidacy(&mut self, from: ServerId, vote: Vote) {
+        let Some(state) = self.identity.as_mut().filter(|_| vote.leader == from) else { return };
+        if vote.zxid > Zxid::ZERO {
+            state.candidates.insert(from);
+        } else {
+            state.candidates.remove(&from);
+        }
     }
 
     /// The evidence of a voter that has no leader, and is ready to take one.

@@ -84,6 +84,7 @@ impl<P: Clone> Peer<P> {
     pub(super) fn forget_report(&mut self, server: ServerId) {
         if let Some(state) = &mut self.identity {
             state.reports.remove(&server);
+            state.candidates.remove(&server);
             state.conflicts.remove(&server);
         }
     }

@@ -68,6 +68,8 @@ pub struct Peer<P> {
     snapshot_request: Option<SnapshotRequest>,
     /// The last leader whose history this process has accepted, its epoch, and when that link ended.
     last_followed: Option<(ServerId, Epoch, i64)>,
+    /// The request that a TRUNC of commits would have caused, until this server serves again.
+    postponed_request: Option<SnapshotRequest>,
     /// `None` unless followers serve observers.
     masters: Option<MasterRotation>,
     /// When the oracle's last yes expires; `None` after a no.
@@ -115,6 +117,7 @@ impl<P: Clone> Peer<P> {
             failures: 0,
             snapshot_request: None,
             last_followed: None,
+            postponed_request: None,
             masters: observer_master_seed.map(MasterRotation::new),
             authorized_until_ms: None,
             restore: None,
@@ -502,6 +505,7 @@ impl<P: Clone> Peer<P> {
         self.record_report(now_ms, from, notification);
         if notification.state == State::Looking {
             self.record_looking_vote(from, notification.vote);
+            self.record_candidacy(from, notification.vote);
         }
 
         self.election.receive(from, notification, ElectionContext { now_ms, config: &self.config });

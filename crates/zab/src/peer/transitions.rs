@@ -68,6 +68,7 @@ impl<P: Clone> Peer<P> {
         self.detector.end_role(self.role.failover_timeout_ms(), had_leader, now_ms);
         if had_leader {
             self.forget_evidence();
+            self.postponed_request = None;
             self.epochs.allow_reuse(self.role.failover_timeout_ms().is_some());
         }
 
@@ -246,7 +247,9 @@ impl<P: Clone> Peer<P> {
             return;
         };
 
+        let request = learner.next_request(&self.history, self.replaced.is_some());
         if reason == LeaderLostReason::CommitsLost && self.may_lag(&learner.link, now_ms) {
+            self.postponed_request = Some(request);
             let cause = ElectionCause::LeaderLost(LeaderLostReason::CommitsUnapplied);
             self.start_election(now_ms, Some(cause));
             return;
@@ -254,7 +257,6 @@ impl<P: Clone> Peer<P> {
 
         // A learner can ask for a snapshot only in ACKEPOCH, so it needs a new link.
         let LeaderLink { leader, elected, .. } = learner.link;
-        let request = learner.next_request(&self.history, self.replaced.is_some());
         if reason == LeaderLostReason::NeedsSnapshot {
             self.snapshot_request = Some(request);
             self.effects.push_back(Effect::Disconnect(leader, None));
@@ -308,6 +310,25 @@ impl<P: Clone> Peer<P> {
     /// A mismatch does not tell which tree is wrong. So this server takes the leader's only if the
     /// voters that serve it without a mismatch are a quorum. Java servers report none.
     pub(super) fn handle_diff_mismatch(&mut self, now_ms: i64, keep: Zxid) {
+        // If not even its start fits, the leader has not lagged, but has given the zxids of its
+        // TRUNC to other transactions.
+        if let Some(request) = self.postponed_request.take()
+            && request.epoch == self.epochs.accepted()
+            && self.rejectable_diff() == Some(keep)
+        {
+            self.with_role(now_ms, |role, history, ctx| {
+                if let Role::Learning(learner) = role {
+                    learner.reject_diff(keep, history, ctx);
+                }
+            });
+            self.snapshot_request = Some(request);
+            self.start_election(
+                now_ms,
+                Some(ElectionCause::LeaderLost(LeaderLostReason::CommitsLost)),
+            );
+            return;
+        }
+
         let agrees = |voter| {
             self.last_report(voter).is_some_and(|report| {
                 report.is_none_or(|report| report.evidence.is_none() && !report.is_disputed)

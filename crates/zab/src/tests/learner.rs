@@ -167,6 +167,36 @@ fn a_trunc_of_commits_is_tried_again_only_under_the_leader_that_has_just_sent_th
     }
 }
 
+/// A quorum that was put back to older files can use the epoch again, and overtake this log.
+#[test]
+fn a_refused_trunc_counts_if_the_next_diff_does_not_fit_at_all() {
+    for fitting in [0, 1] {
+        let mut peer = learner(Zxid(5 << 32 | 12));
+        let last = send_diff(&mut peer, 2);
+        receive(&mut peer, Packet::NewLeader(Epoch(6), None));
+        receive(&mut peer, Packet::UpToDate);
+        handle(&mut peer, Input::Disconnected(LEADER));
+
+        let shared = Zxid(last.0 - 1);
+        rejoin(&mut peer, Epoch(6));
+        receive(&mut peer, Packet::Trunc(shared));
+
+        rejoin(&mut peer, Epoch(6));
+        receive(&mut peer, Packet::Diff(Zxid(last.0 + 2)));
+        receive(&mut peer, Packet::Proposal(Zxid(last.0 + 1), 7));
+        handle(&mut peer, Input::DiffMismatch(Zxid(last.0 + fitting)));
+
+        assert_eq!(peer.syncs_with().is_some(), fitting == 1, "{fitting} fit");
+        if fitting == 0 {
+            rejoin(&mut peer, Epoch(6));
+            let effects = receive(&mut peer, Packet::Snap(Zxid(last.0 + 2)));
+            let [Effect::ReceiveSnapshot(position)] = effects[..] else { panic!("{effects:?}") };
+            handle(&mut peer, Input::SnapshotReceived(position));
+            assert_eq!(peer.replaced_overlap(), Overlap::LostAfter(shared));
+        }
+    }
+}
+
 /// Proposals may arrive faster than the disk fsyncs. Only the entries before NEWLEADER must be
 /// durable.
 #[test]

@@ -22,7 +22,7 @@ pub(super) const TIMING: Timing = Timing {
 
 pub(super) struct Run {
     pub(super) cluster: Cluster,
-    voters: i64,
+    pub(super) voters: i64,
     pub(super) prng: Prng,
 }
 
