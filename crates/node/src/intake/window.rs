@@ -1,9 +1,9 @@
 //! The limit on the cost of bulk requests in flight. Transactions commit in order, so a light
 //! client's write waits for all of them.
 //!
-//! As in delay-based congestion control, the window is what completes in two unloaded round trips
-//! and [`QUEUE_MS`]. It grows on slow disks and long links, where more must be in flight for the
-//! same throughput, and it does not grow with a queue.
+//! As in delay-based congestion control, the window is what completes in [`ROUND_TRIPS`] unloaded
+//! round trips and [`QUEUE_MS`]. It grows on slow disks and long links, where more must be in flight
+//! for the same throughput, and it does not grow with a queue.
 //!
 //! All reads that wait for one commit are answered together, under the write lock. So bulk reads
 //! also start at a limited rate, however large the window is.
@@ -11,7 +11,11 @@
 use crate::settings::WindowLimits;
 
 /// The queuing delay that the window aims at.
-const QUEUE_MS: u64 = 5;
+const QUEUE_MS: u64 = 4;
+
+/// Under group commit, a write without any queue takes two: it waits for the running fsync, and
+/// then for its own. The third leaves the window room to grow.
+const ROUND_TRIPS: u64 = 3;
 
 /// The unloaded round trip is measured again once the window has been full for this many of them,
 /// but within this range. That leaves the pipeline almost idle for two round trips, which a short
@@ -20,7 +24,7 @@ const PROBE_ROUND_TRIPS: u64 = 100;
 const PROBE_INTERVAL_MS: (u64, u64) = (1000, 10_000);
 
 /// A low estimate of the cost that an ensemble processes per millisecond. It keeps a long request's
-/// own processing out of the round trip.
+/// own processing out of the round trip, and sizes the window for a new round trip.
 const COST_PER_MS: u64 = 100;
 
 #[derive(Debug)]
@@ -36,7 +40,7 @@ pub(super) struct Window {
     answered_ms: i64,
     timed: Option<TimedRequest>,
     /// The least latency of a write since the last probe, or since the start.
-    round_trip_ms: u64,
+    round_trip_ms: Option<u64>,
     probe: Probe,
 }
 
@@ -75,7 +79,7 @@ impl Window {
             answered: 0,
             answered_ms: 0,
             timed: None,
-            round_trip_ms: u64::MAX,
+            round_trip_ms: None,
             probe: Probe::Waiting(PROBE_INTERVAL_MS.0),
         }
     }
@@ -146,10 +150,15 @@ impl Window {
 
         // A read waits only for the rest of an earlier write's round trip. In a probe, that write
         // has just started.
+        let before_ms = self.round_trip_ms.unwrap_or(0);
         if !timed.is_read || self.probe == Probe::Timing {
             self.record_round_trip(latency_ms.saturating_sub(timed.cost / COST_PER_MS));
         }
         self.resize(self.completed - timed.completed, latency_ms);
+
+        // A longer pipeline holds more. Growing into it would take many of its long round trips.
+        let added_ms = self.round_trip_ms.unwrap_or(0).saturating_sub(before_ms);
+        self.size = self.size.max(added_ms * COST_PER_MS);
     }
 
     /// Only a probe can raise the round trip, because any other sample may include queuing.
@@ -157,14 +166,15 @@ impl Window {
         if self.probe == Probe::Timing {
             let (min_ms, max_ms) = PROBE_INTERVAL_MS;
             self.probe = Probe::Waiting((PROBE_ROUND_TRIPS * sample_ms).clamp(min_ms, max_ms));
-            self.round_trip_ms = sample_ms;
+            self.round_trip_ms = None;
         }
-        self.round_trip_ms = self.round_trip_ms.min(sample_ms);
+        self.round_trip_ms = Some(self.round_trip_ms.map_or(sample_ms, |ms| ms.min(sample_ms)));
     }
 
     /// Sizes the window from the cost that has `completed` in `latency_ms`, up to twice that cost.
     fn resize(&mut self, completed: u64, latency_ms: u64) {
-        let target_ms = 2 * self.round_trip_ms.min(latency_ms) + QUEUE_MS;
+        let round_trip_ms = self.round_trip_ms.map_or(latency_ms, |ms| ms.min(latency_ms));
+        let target_ms = ROUND_TRIPS * round_trip_ms + QUEUE_MS;
         let size = completed * target_ms.min(2 * latency_ms) / latency_ms;
 
         // Without a queue, little may have completed only because little was asked.
@@ -199,6 +209,89 @@ mod tests {
         (count * cost / 60_000, total_ms / i64::try_from(count).unwrap())
     }
 
+    /// A log that writes 400 units per millisecond. Each fsync covers all requests that have
+    /// started before it.
+    struct GroupCommit {
+        window: Window,
+        cost: usize,
+        /// When each request has arrived: those that wait for the window, for the next fsync, and
+        /// for the current one.
+        waiting: VecDeque<i64>,
+        started: VecDeque<i64>,
+        syncing: VecDeque<i64>,
+        synced_at_ms: i64,
+    }
+
+    impl GroupCommit {
+        fn new(limits: WindowLimits, cost: usize) -> GroupCommit {
+            GroupCommit {
+                window: Window::new(limits),
+                cost,
+                waiting: VecDeque::new(),
+                started: VecDeque::new(),
+                syncing: VecDeque::new(),
+                synced_at_ms: 0,
+            }
+        }
+
+        /// Runs for a millisecond, and returns the latencies of the requests that complete.
+        fn step(&mut self, now_ms: i64, fsync_ms: i64) -> VecDeque<i64> {
+            let mut completed = VecDeque::new();
+            if now_ms >= self.synced_at_ms {
+                completed.extend(self.syncing.drain(..).map(|arrived_ms| now_ms - arrived_ms));
+                self.syncing.append(&mut self.started);
+
+                let write_ms = i64::try_from(self.syncing.len() * self.cost / 400).unwrap();
+                let busy_ms = if self.syncing.is_empty() { 0 } else { write_ms + fsync_ms };
+                self.synced_at_ms = now_ms + busy_ms;
+            }
+
+            self.window.update((self.started.len() + self.syncing.len()) * self.cost, now_ms);
+            while self.window.has_room(now_ms)
+                && let Some(arrived_ms) = self.waiting.pop_front()
+            {
+                self.window.record_started(self.cost, false, now_ms);
+                self.started.push_back(arrived_ms);
+            }
+            completed
+        }
+    }
+
+    /// Limits that no request reaches, as in Java.
+    const OPEN: WindowLimits = WindowLimits { light: 64, bulk_min: 1 << 30 };
+
+    #[test]
+    fn a_deep_pipeline_keeps_its_throughput_under_group_commit() {
+        for fsync_ms in [10, 30, 100] {
+            let [limited, open] = [WindowLimits::DEFAULT, OPEN].map(|limits| {
+                let mut log = GroupCommit::new(limits, 10);
+                let mut count = 0;
+                for now_ms in 0..10_000 {
+                    // The clients keep 400 requests in flight, and send at most 100 at once.
+                    let in_flight = log.waiting.len() + log.started.len() + log.syncing.len();
+                    log.waiting.extend(core::iter::repeat_n(now_ms, (400 - in_flight).min(100)));
+                    count += log.step(now_ms, fsync_ms).len();
+                }
+                count
+            });
+            assert!(100 * limited >= 90 * open, "{limited} of {open} with {fsync_ms} ms");
+        }
+    }
+
+    #[test]
+    fn a_sudden_stream_of_large_writes_waits_only_for_slow_commits() {
+        let [limited_ms, open_ms] = [WindowLimits::DEFAULT, OPEN].map(|limits| {
+            let mut log = GroupCommit::new(limits, 100);
+            let mut total_ms = 0;
+            for now_ms in 0..60_000 {
+                log.waiting.extend((now_ms < 5000 && now_ms % 25 == 0).then_some(now_ms));
+                total_ms += log.step(now_ms, 300).iter().sum::<i64>();
+            }
+            total_ms / 200
+        });
+        assert!(90 * limited_ms <= 100 * open_ms, "{limited_ms} ms instead of {open_ms}");
+    }
+
     #[test]
     fn a_fast_pipeline_is_busy_with_a_short_queue() {
         let (percent, latency_ms) = saturate(100, |_| 1);
@@ -214,7 +307,7 @@ mod tests {
     fn the_window_follows_a_round_trip_that_changes() {
         for cost in [100, 900] {
             let (percent, latency_ms) = saturate(cost, |ms| if ms < 30_000 { 1 } else { 100 });
-            assert!(percent >= 95 && latency_ms <= 220, "{percent}% at {latency_ms} ms");
+            assert!(percent >= 95 && latency_ms <= 320, "{percent}% at {latency_ms} ms");
             let (_, latency_ms) = saturate(cost, |ms| if ms < 30_000 { 100 } else { 1 });
             assert!(latency_ms <= 10, "{latency_ms} ms");
         }
