@@ -122,7 +122,7 @@ fn each_image_has_its_defaults() {
     );
     let bitnami = split(
         "clientPort=2181 initLimit=10 syncLimit=5 maxCnxns=0 maxSessionTimeout=40000
-         preAllocSize=65536 snapCount=100000 reconfigEnabled=false quorumListenOnAllIPs=false
+         preAllocSize=65536 reconfigEnabled=false quorumListenOnAllIPs=false
          admin.enableServer=true admin.serverAddress=127.0.0.1",
     );
     let bitnami = [bitnami, vec!["4lw.commands.whitelist=srvr, mntr"]].concat();

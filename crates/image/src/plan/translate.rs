@@ -21,7 +21,7 @@ const BASICS: [(&str, &str, [&str; 3]); 14] = [
     ("maxCnxns", "ZOO_MAX_CNXNS", ["", "0", ""]),
     ("maxSessionTimeout", "ZOO_MAX_SESSION_TIMEOUT", ["", "40000", ""]),
     ("preAllocSize", "ZOO_PRE_ALLOC_SIZE", ["", "65536", ""]),
-    ("snapCount", "ZOO_SNAPCOUNT", ["", "100000", ""]),
+    ("snapCount", "ZOO_SNAPCOUNT", ["", "", ""]),
     ("4lw.commands.whitelist", "ZOO_4LW_COMMANDS_WHITELIST", ["", "srvr, mntr", ""]),
     ("standaloneEnabled", "ZOO_STANDALONE_ENABLED", ["true", "", ""]),
     ("reconfigEnabled", "ZOO_RECONFIG_ENABLED", ["", "false", ""]),

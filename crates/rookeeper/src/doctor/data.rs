@@ -32,7 +32,21 @@ pub(super) fn describe(config: &ServerConfig, data: &DoctorReport) -> Check {
         check.details.push(format!("currentEpoch {current}, acceptedEpoch {accepted}"));
     }
     check.facts.extend(data.ensemble_id.map(|id| format!("ensemble id {id}")));
+    check.facts.extend(config.snapshots.snap_count.and_then(|it| describe_snap_count(it, *znodes)));
     check
+}
+
+/// What an explicit `snapCount` costs, if the tree has more znodes than that.
+fn describe_snap_count(snap_count: u32, znodes: usize) -> Option<String> {
+    // The threshold is random, between half of the setting and all of it.
+    let interval = (snap_count as usize * 3).div_ceil(4);
+    (znodes > snap_count as usize).then(|| {
+        format!(
+            "with snapCount={snap_count}, snapshots save about {} znodes for each write; without \
+             it, writes are faster, but the newest snapshot is older",
+            znodes / interval
+        )
+    })
 }
 
 /// The finding for a start that would fail.
@@ -97,4 +111,16 @@ pub(crate) fn with_progress<T>(load: impl FnOnce(&mut dyn FnMut(Progress)) -> T)
             Progress::Saving { written } => format!("  new snapshot: {written} bytes"),
         });
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snap_count_has_a_cost_only_on_a_large_tree() {
+        assert_eq!(describe_snap_count(100_000, 100_000), None);
+        let cost = describe_snap_count(100_000, 1_000_000).unwrap();
+        assert!(cost.contains("about 13 znodes for each write"), "{cost}");
+    }
 }
