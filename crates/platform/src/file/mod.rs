@@ -5,6 +5,7 @@ mod new_file;
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 #[cfg(unix)]
 use std::os::unix::fs::{DirBuilderExt, FileExt, FileTypeExt, MetadataExt, OpenOptionsExt};
 #[cfg(windows)]
@@ -124,6 +125,16 @@ pub fn begin_writeback(file: &File) {
     unsafe {
         use std::os::fd::AsRawFd;
         libc::sync_file_range(file.as_raw_fd(), 0, 0, libc::SYNC_FILE_RANGE_WRITE);
+    }
+}
+
+/// Frees the clean pages of this range in the page cache. Elsewhere than on Linux, it does nothing.
+#[cfg_attr(not(linux), expect(unused_variables, reason = "only Linux has the call"))]
+pub fn drop_cached(file: &File, range: Range<u64>) {
+    #[cfg(linux)]
+    if let Some(len) = std::num::NonZeroU64::new(range.end - range.start) {
+        // This is only advice, so a failure changes nothing.
+        let _ = rustix::fs::fadvise(file, range.start, Some(len), rustix::fs::Advice::DontNeed);
     }
 }
 

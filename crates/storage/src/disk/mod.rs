@@ -145,6 +145,9 @@ pub trait DiskFile: fmt::Debug + Send {
     /// the next fsync.
     fn begin_writeback(&self) {}
 
+    /// Frees the memory that caches this durable part of the file.
+    fn drop_cached(&self, _range: std::ops::Range<u64>) {}
+
     /// False if `path` no longer names this file. A private disk need not check.
     fn is_at(&self, _path: &Path) -> bool {
         true

@@ -120,6 +120,10 @@ impl DiskFile for RealFile {
         file::begin_writeback(&self.0);
     }
 
+    fn drop_cached(&self, range: std::ops::Range<u64>) {
+        file::drop_cached(&self.0, range);
+    }
+
     fn is_at(&self, path: &Path) -> bool {
         file::is_at(&self.0, path)
     }

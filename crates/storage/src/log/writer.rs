@@ -4,7 +4,7 @@
 //! its name and a watermark that names it are durable before its first entry is written.
 
 use std::io;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -49,6 +49,13 @@ const ZERO_FILL_BYTES: u64 = 256 << 10;
 
 /// Larger batches gain nothing from zero filling, which would only write everything twice.
 const SMALL_BATCH_BYTES: usize = 32 << 10;
+
+/// This much of a log's end stays in the page cache, for restarts and learners. The kernel reuses
+/// the freed pages before it, which costs far less CPU time than new ones.
+const CACHED_BYTES: u64 = 64 << 20;
+
+/// Pages are freed in aligned steps, because the kernel keeps a large page that a range only cuts.
+const UNCACHE_STEP_BYTES: u64 = 4 << 20;
 
 /// Appends to the log. Owned by the one thread that writes it.
 ///
@@ -473,6 +480,13 @@ impl LogWriter {
     }
 }
 
+/// The part of a log that leaves the page cache once this part is durable.
+fn uncached_by(written: Range<u64>) -> Range<u64> {
+    let limit =
+        |end: u64| end.saturating_sub(CACHED_BYTES) / UNCACHE_STEP_BYTES * UNCACHE_STEP_BYTES;
+    limit(written.start)..limit(written.end)
+}
+
 impl OpenLog {
     fn create(
         disk: &dyn Disk,
@@ -600,12 +614,35 @@ impl OpenLog {
         let synced = self.file.sync_data();
         mutant!(FailedSyncTriedAgain, let synced = synced.or_else(|_| self.file.sync_data()));
         synced.map_err(Error::io("sync", &self.path))?;
-        self.unsynced = 0;
+
+        let written = self.position - std::mem::take(&mut self.unsynced) as u64..self.position;
+        let uncached = uncached_by(written);
+        if !uncached.is_empty() {
+            self.file.drop_cached(uncached);
+        }
         Ok(())
     }
 
     fn advance_watermark(&self, watermark: &mut WatermarkFile) -> Result<(), Error> {
         assert_eq!(self.unsynced, 0, "watermark would cover bytes that are not durable");
         watermark.advance(self.position, self.last)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn consecutive_writes_uncache_all_but_the_end_of_a_log_once() {
+        let mut uncached_end = 0;
+        for start in (0..200).map(|index| index * 999_999) {
+            let uncached = uncached_by(start..start + 999_999);
+            assert_eq!(uncached.start, uncached_end);
+            uncached_end = uncached.end;
+        }
+
+        let cached_bytes = 200 * 999_999 - uncached_end;
+        assert!((CACHED_BYTES..CACHED_BYTES + UNCACHE_STEP_BYTES).contains(&cached_bytes));
     }
 }
