@@ -50,7 +50,8 @@ pub struct DiskQueue {
     arrived: u64,
 }
 
-fn logged_bytes(append: &AppendBatch) -> usize {
+/// The size of a batch in the log.
+pub(crate) fn logged_bytes(append: &AppendBatch) -> usize {
     append.bytes.len() + append.entries.len() * FRAME_BYTES
 }
 

@@ -29,7 +29,7 @@ use self::idle_detector::IdleDetector;
 pub use self::live_snapshot::LiveSnapshot;
 use self::start_snapshot::StartSnapshot;
 pub(crate) use self::start_snapshot::snapshot_before_start;
-use crate::disk_queue::{QueuedBatch, Work};
+use crate::disk_queue::{QueuedBatch, Work, logged_bytes};
 use crate::shared::Shared;
 
 /// Capacity of the frame buffer that is retained between writes.
@@ -214,8 +214,10 @@ impl DiskWorker {
 
     /// Appends the batches with one write, and leaves them for [`DiskWorker::sync`].
     fn write_batches(&mut self, batches: Vec<QueuedBatch>) -> Result<(), Error> {
+        // A buffer that grew step by step would take twice the memory for a moment.
         self.frames.clear();
         self.frames.shrink_to(FRAMES_RETAINED_BYTES);
+        self.frames.reserve_exact(batches.iter().map(|batch| logged_bytes(&batch.append)).sum());
         for batch in &batches {
             for payload in batch.append.payloads() {
                 frame_entry(payload, &mut self.frames);
