@@ -54,7 +54,8 @@ pub use client::{
     ConnectionEvent, ConnectionHost, ConnectionState, DirectReads, ForcedClose, Handshake,
     KeeperOffer, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, ListMonitor, Load, LoadLimits,
     Monitor, OUTPUT_SHARE_BYTES_MAX, Pause, Polled, ReadContext, ReadGate, RejectedReconfig,
-    SaslExchange, SaslStep, Sink, SlowRequest, Step, WideReplies, WordMatch, WrongProtocol, read,
+    ReplyTail, SaslExchange, SaslStep, Sink, SlowRequest, Step, WideReplies, WordMatch,
+    WrongProtocol, read,
 };
 pub use fair_queue::{FairQueue, Ticket};
 pub use limits::{ActiveRule, LimitKind, LimitRule, LimitScope, LimitTable};

@@ -79,6 +79,16 @@ fn reads_of_the_sessions_own_large_write_are_served_before_its_next_one() {
 
 #[test]
 fn reads_that_another_clients_pending_write_enlarges_are_served() {
+    check_enlarged_reads(0);
+}
+
+/// The write forces the server to answer all reads at once.
+#[test]
+fn enlarged_reads_before_a_write_are_served() {
+    check_enlarged_reads(1);
+}
+
+fn check_enlarged_reads(later_writes: usize) {
     let folder = folder();
     let server = start_with_value(&folder, 0);
     let (mut writer, mut reader) = (open(&server), open(&server));
@@ -95,11 +105,49 @@ fn reads_that_another_clients_pending_write_enlarges_are_served() {
 
     queue_set(&mut reader, "/", 0);
     queue_gets(&mut reader, 300);
+    (0..later_writes).for_each(|_| queue_set(&mut reader, "/", 0));
     reader.connection.flush().unwrap();
     await_outstanding(300);
     std::fs::remove_file(stall).unwrap();
 
-    assert_eq!(count_large_replies(&mut reader, 301), 300);
+    assert_eq!(count_large_replies(&mut reader, 301 + later_writes), 300);
+    assert_no_eviction(&server);
+}
+
+/// Like kazoo, this client reads nothing while it sends.
+#[test]
+fn large_writes_are_read_behind_unread_replies_with_one_value() {
+    let folder = folder();
+    let server = start_with_value(&folder, LARGE);
+
+    let mut session = open(&server);
+    queue_gets(&mut session, 40);
+    (0..40).for_each(|_| queue_set(&mut session, PATH, LARGE));
+    session.connection.flush().unwrap();
+
+    // The writes have replaced the value, and must not show in these replies.
+    for _ in 0..40 {
+        let body = session.reply().unwrap().into_body().unwrap();
+        assert!(body[4..][..LARGE].iter().all(|byte| *byte == 0));
+    }
+    assert_eq!(count_large_replies(&mut session, 40), 0);
+    assert_no_eviction(&server);
+}
+
+/// Each reply keeps a value that the tree has dropped.
+#[test]
+fn replies_with_overwritten_values_stay_within_the_limit() {
+    let folder = folder();
+    let server = start_with_value(&folder, LARGE);
+    let (mut writer, mut reader) = (open(&server), open(&server));
+
+    for _ in 0..300 {
+        queue_gets(&mut reader, 1);
+        reader.connection.flush().unwrap();
+        queue_set(&mut writer, PATH, LARGE);
+        assert_eq!(count_large_replies(&mut writer, 1), 0);
+    }
+    assert_eq!(count_large_replies(&mut reader, 300), 300);
     assert_no_eviction(&server);
 }
 
@@ -114,7 +162,7 @@ fn a_client_at_its_share_keeps_its_session_while_it_sends() {
     let open_at_share = |path| {
         let mut session = Session::open(server.addr(), TIMEOUT_MS).unwrap();
         session.create(path, b"", CreateMode::Ephemeral).unwrap();
-        queue_gets(&mut session, 100);
+        queue_gets(&mut session, 200);
         session.connection.flush().unwrap();
         session
     };
@@ -129,7 +177,7 @@ fn a_client_at_its_share_keeps_its_session_while_it_sends() {
 
     let mut observer = open(&server);
     assert!(observer.exists("/alive", false).unwrap().is_some(), "{}", server.log());
-    assert_eq!(count_large_replies(&mut alive, 100 + HEARTBEATS), 100 + HEARTBEATS);
+    assert_eq!(count_large_replies(&mut alive, 200 + HEARTBEATS), 200 + HEARTBEATS);
     assert_soon("the frozen client's session expires", || {
         observer.exists("/frozen", false).unwrap().is_none()
     });

@@ -9,6 +9,7 @@ use wire::{Frames, OpCode, Reader, RequestHeader, path};
 
 use super::cost::{of_read, of_request};
 use super::read::{ReadContext, is_read, read};
+use super::reply_tail::ReplyTail;
 use super::sink::Completion;
 use crate::replica::Replica;
 
@@ -40,6 +41,8 @@ pub struct DirectReads<'c, 'b> {
     received_ms: i64,
     served: usize,
     spent: &'c mut usize,
+    /// The end of the last reply, if that has a large value.
+    tail: Option<ReplyTail>,
 }
 
 impl<'c, 'b> DirectReads<'c, 'b> {
@@ -66,6 +69,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
             received_ms,
             served: 0,
             spent,
+            tail: None,
         })
     }
 
@@ -87,11 +91,12 @@ impl<'c, 'b> DirectReads<'c, 'b> {
 
         self.served += 1;
         let before = out.len();
-        let bytes_read = read(replica, &self.context, xid, op, body, out);
+        let bytes_read = read(replica, &self.context, xid, op, body, out, &mut self.tail);
+        let reply_bytes = out.len() - before + self.tail.as_ref().map_or(0, ReplyTail::wire_bytes);
 
         let cost_min = self.cost_min_of(&replica.tree, op, body);
-        *self.spent += cost(body.len() + out.len() - before).max(cost_min);
-        if *self.spent < self.budget {
+        *self.spent += cost(body.len() + reply_bytes).max(cost_min);
+        if *self.spent < self.budget && self.tail.is_none() {
             // Only the first read is estimated, so any that may be costly starts another batch.
             self.next = take_read(self.frames, &self.context, self.rewind.is_some());
         }
@@ -100,6 +105,12 @@ impl<'c, 'b> DirectReads<'c, 'b> {
         let completion =
             Completion { xid, op, zxid, err: 0, bytes: body.len(), received_ms: self.received_ms };
         Some((completion, body, bytes_read))
+    }
+
+    /// What completes the last reply, once [`DirectReads::serve_next`] has returned `None`.
+    #[must_use]
+    pub fn into_tail(self) -> Option<ReplyTail> {
+        self.tail
     }
 
     /// Returns false if the first read costs too much for a short turn. The read is then put back,

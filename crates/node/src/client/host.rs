@@ -26,7 +26,7 @@ pub trait ConnectionHost {
     fn append(&mut self, write: impl FnOnce(&mut Vec<u8>));
 
     /// Takes the replica's read lock and the outbox, and calls [`DirectReads::serve_next`] until it
-    /// returns `None`. Does nothing if the connection is closing.
+    /// returns `None`, and then [`DirectReads::into_tail`]. Does nothing if the connection is closing.
     fn serve_reads(&mut self, reads: DirectReads<'_, '_>);
 
     /// Passes 64-bit xids to the outbox's [`WideReplies`](crate::WideReplies), which the first call

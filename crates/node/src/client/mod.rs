@@ -36,6 +36,7 @@ mod wrong_protocol;
 
 mod queue;
 mod reply;
+mod reply_tail;
 mod sink;
 mod slow;
 mod table;
@@ -57,6 +58,7 @@ pub use pause::{Pause, Polled, Step};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta, Totals};
 pub use read::{ReadContext, read};
 pub(crate) use reply::{error_of, refused_multi, write_outcome};
+pub use reply_tail::ReplyTail;
 pub use reservation::OUTPUT_SHARE_BYTES_MAX;
 pub use session::Handshake;
 pub use sink::{Admission, ClientWrite, Completion, ForcedClose, Monitor, RejectedReconfig, Sink};

@@ -10,11 +10,12 @@ use tree::{AclCache, ConnId, NodeRef, Rules, Tree, Watches, mask_digests, permit
 use wire::{
     AddWatchMode, CheckWatchesRequest, ClientInfo, DataResponse, ErrorCode, EventType, Id, Limits,
     MultiHeader, MultiReadPart, MultiResult, OpCode, Perms, ReadRequest, Record, ReplyHeader,
-    SetWatchesRequest, Text, WatcherEvent, WriteRequest, write_reply,
+    SetWatchesRequest, Text, WatchRequest, WatcherEvent, WriteRequest, write_reply,
 };
 
 use super::keeper;
 use super::large_list::LargestList;
+use super::reply_tail::{ReplyTail, STAT_BYTES};
 use super::state::ConnectionState;
 use crate::replica::Replica;
 use crate::settings::Settings;
@@ -147,7 +148,7 @@ pub(super) fn is_read(op: OpCode) -> bool {
 }
 
 /// Answers one read: appends any missed watch events and then the reply to `out`. The caller must
-/// hold the replica's read lock.
+/// hold the replica's read lock, and must complete the reply with `tail` if that is set.
 ///
 /// Returns the bytes of data or child names that it has read, if it is a successful read of those
 /// from a single znode.
@@ -158,6 +159,7 @@ pub fn read(
     op: OpCode,
     body: &[u8],
     out: &mut Vec<u8>,
+    tail: &mut Option<ReplyTail>,
 ) -> Option<usize> {
     let xid = if op == OpCode::Ping { ReplyHeader::PING_XID } else { xid };
     let header = ReplyHeader { xid, zxid: replica.tree.last_zxid(), err: 0 };
@@ -169,6 +171,7 @@ pub fn read(
             write_reply(out, header, |_| {});
             return None;
         }
+        Ok(ReadRequest::GetData(args)) => get_data(replica, context, header, &args, out, tail),
         Ok(request) => {
             let reply = wire::begin_frame(out);
             header.write(out);
@@ -207,6 +210,29 @@ pub fn read(
             None
         }
     }
+}
+
+/// Appends the reply to getData, or its start if the value is large.
+#[inline]
+fn get_data(
+    replica: &Replica,
+    context: &ReadContext<'_>,
+    header: ReplyHeader,
+    args: &WatchRequest<'_>,
+    out: &mut Vec<u8>,
+    tail: &mut Option<ReplyTail>,
+) -> Result<Option<usize>, ErrorCode> {
+    let node = readable(&replica.tree, context, &args.path)?;
+    if args.watch {
+        replica.watches.with(|it| it.watch_data(Some(node), context.conn.id, &args.path));
+    }
+
+    let data = node.data();
+    match ReplyTail::begin(header, node, out) {
+        Some(rest) => *tail = Some(rest),
+        None => write_reply(out, header, |out| DataResponse { data, stat: node.stat() }.write(out)),
+    }
+    Ok(Some(data.map_or(0, <[u8]>::len)))
 }
 
 /// Removes the unfinished reply from `start` on, and frees the memory of a long one.
@@ -275,7 +301,6 @@ fn measure_list(
     request: &ReadRequest<'_>,
 ) -> Option<usize> {
     const INT_BYTES: usize = size_of::<i32>();
-    const STAT_BYTES: usize = 68;
 
     let add = |sum: usize, bytes| Some(sum + bytes).filter(|sum| *sum <= context.list_bytes_max);
 
@@ -336,7 +361,10 @@ fn respond(
         };
 
     match request {
-        ReadRequest::Ping | ReadRequest::SetWatches(_) => {}
+        ReadRequest::Ping => {}
+        ReadRequest::SetWatches(_) | ReadRequest::GetData(_) => {
+            unreachable!("`read` answers these")
+        }
         ReadRequest::Sync(sync) => sync.path.write(out),
         ReadRequest::Exists(args) => {
             let found = exists(tree, context, &args.path);
@@ -345,14 +373,6 @@ fn respond(
             }
             found?.stat().write(out);
             bytes_read = Some(0);
-        }
-        ReadRequest::GetData(args) => {
-            let node = readable(tree, context, &args.path)?;
-            watch(Some(node), &args.path, args.watch, Watches::watch_data);
-
-            let data = node.data();
-            DataResponse { data, stat: node.stat() }.write(out);
-            bytes_read = Some(data.map_or(0, <[u8]>::len));
         }
         ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
         ReadRequest::GetChildren(args) => {

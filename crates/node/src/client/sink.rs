@@ -9,6 +9,7 @@ use wire::admin::AdminRequest;
 use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, ReconfigRequest, TxnHeader, WriteRequest};
 
 use super::keeper::KeeperOffer;
+use super::reply_tail::ReplyTail;
 use super::slow::SlowRequest;
 use crate::replica::Replica;
 
@@ -81,7 +82,7 @@ pub trait Sink: Monitor {
         &mut self,
         conn: ConnId,
         is_forced: bool,
-        write: &mut dyn FnMut(&mut Vec<u8>),
+        write: &mut dyn FnMut(&mut Vec<u8>) -> Option<ReplyTail>,
     ) -> bool;
 
     /// Has the connection's outbox sent, whose output was withheld.

@@ -11,7 +11,7 @@ use wire::path;
 
 use super::{Context, ServerCore};
 use crate::client::{
-    ClientRequest, Connection, PendingRequest, ReadContext, SlowRequest, Totals, read,
+    ClientRequest, Connection, PendingRequest, ReadContext, ReplyTail, SlowRequest, Totals, read,
 };
 use crate::settings::Settings;
 
@@ -155,19 +155,22 @@ fn append_replies(
     let mut count = 0;
     let has_room = cx.sink.append_reads(state.id, is_forced, &mut |out| {
         let end = out.len() + RUN_BYTES_MAX;
+        let mut tail = None;
         for ((meta, body), answer) in requests.leading_reads().zip(answers.iter_mut()) {
             let before = out.len();
-            answer.bytes_read = read(cx.replica, &context, meta.xid, meta.op, body, out);
-            answer.reply_bytes = out.len() - before;
+            answer.bytes_read = read(cx.replica, &context, meta.xid, meta.op, body, out, &mut tail);
+            answer.reply_bytes =
+                out.len() - before + tail.as_ref().map_or(0, ReplyTail::wire_bytes);
 
             count += 1;
-            if out.len() >= end {
+            if out.len() >= end || tail.is_some() {
                 break;
             }
         }
 
         // As in `Connection::append_reply`, this needs the outbox's lock.
         state.gate.leave_many(count);
+        tail
     });
     has_room.then_some(count)
 }

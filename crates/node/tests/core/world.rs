@@ -130,13 +130,17 @@ impl Sink for Clients {
         &mut self,
         conn: ConnId,
         is_forced: bool,
-        write: &mut dyn FnMut(&mut Vec<u8>),
+        write: &mut dyn FnMut(&mut Vec<u8>) -> Option<node::ReplyTail>,
     ) -> bool {
         let is_full = self.open(conn).is_some_and(|it| it.outbox.len() > it.share_bytes);
         if is_full && !is_forced {
             return false;
         }
-        self.append(conn, write);
+        self.append(conn, &mut |out| {
+            if let Some(tail) = write(out) {
+                tail.write(out);
+            }
+        });
         true
     }
 
@@ -248,7 +252,11 @@ impl Harness {
             client.state.session(),
             &client.identities,
         );
-        read(&self.replica, &context, *xid, *op, body, &mut client.outbox);
+        let mut tail = None;
+        read(&self.replica, &context, *xid, *op, body, &mut client.outbox, &mut tail);
+        if let Some(tail) = tail {
+            tail.write(&mut client.outbox);
+        }
         None
     }
 

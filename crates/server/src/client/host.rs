@@ -148,7 +148,8 @@ impl ConnectionHost for Host<'_> {
                 }
                 count += 1;
 
-                let bytes = body.len() + out.len() - end;
+                // A large value is not in `out`.
+                let bytes = body.len() + (out.len() - end).max(bytes_read.unwrap_or(0));
                 end = out.len();
                 if bytes >= suspect_bytes && answered.op != OpCode::Ping {
                     suspect = Some((answered, body));
@@ -162,6 +163,7 @@ impl ConnectionHost for Host<'_> {
                     attribute(self.context, self.client, answered.op, body, weight);
                 }
             }
+            reads.into_tail()
         });
 
         *reply_bytes = outbox.unsent_bytes().saturating_sub(unsent_before);

@@ -182,7 +182,7 @@ impl Sink for DriverShell<'_> {
         &mut self,
         conn: ConnId,
         is_forced: bool,
-        write: &mut dyn FnMut(&mut Vec<u8>),
+        write: &mut dyn FnMut(&mut Vec<u8>) -> Option<node::ReplyTail>,
     ) -> bool {
         let Some(client) = self.clients.get(&conn) else { return true };
         let mut outbox = client.outbox.lock();
@@ -190,7 +190,7 @@ impl Sink for DriverShell<'_> {
         let was_open = if !outbox.is_at_share(0) {
             outbox.append_within_share(self.recorder, write)
         } else if is_forced {
-            outbox.append(self.recorder, write)
+            outbox.append_reads(self.recorder, write)
         } else {
             return false;
         };

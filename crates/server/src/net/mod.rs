@@ -14,6 +14,7 @@ pub(crate) mod listen_address;
 pub(crate) mod listener;
 pub(crate) mod log_limits;
 pub(crate) mod outbox;
+mod output_queue;
 pub(crate) mod send_buffer;
 pub(crate) mod services;
 pub(crate) mod slow_log;

@@ -1,19 +1,20 @@
 //! The output side of a client connection.
 //!
 //! Replies and watch events share one queue, so the client receives them in the order in which
-//! they were appended. Unsent bytes count against the `OutputBudget`.
+//! they were appended. The memory that they hold counts against the `OutputBudget`.
 
-use std::collections::VecDeque;
 use std::io;
 use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::Instant;
 
-use node::WideReplies;
+use node::{OUTPUT_SHARE_BYTES_MAX, ReplyTail, WideReplies};
+use wire::Record;
 
 use crate::memory::{OutputBudget, OutputUsage};
 use crate::metrics::Recorder;
 use crate::net::buffer_pool::BufferPool;
+use crate::net::output_queue::OutputQueue;
 use crate::net::send_buffer::{SendBuffer, Socket};
 use crate::net::traffic::record_sent;
 use crate::net::transport::Transport;
@@ -39,9 +40,8 @@ enum Stage {
 pub(crate) struct Outbox<S = Transport> {
     /// `None` once closed, so that the descriptor is released when the connection's task ends.
     socket: Option<Arc<S>>,
-    /// The full buffers that precede `buffer`, oldest first, and their unsent bytes.
-    earlier: VecDeque<SendBuffer>,
-    earlier_bytes: usize,
+    /// What precedes `buffer`.
+    earlier: OutputQueue,
     buffer: SendBuffer,
     /// The pool that the buffer is taken from, and returned to when it is empty.
     pool: BufferPool,
@@ -85,8 +85,7 @@ impl<S: Socket> Outbox<S> {
     pub(crate) fn new(socket: Arc<S>, budget: &OutputBudget, pool: &BufferPool) -> Self {
         Outbox {
             socket: Some(socket),
-            earlier: VecDeque::new(),
-            earlier_bytes: 0,
+            earlier: OutputQueue::default(),
             buffer: SendBuffer::default(),
             pool: pool.clone(),
             budget: budget.register(),
@@ -119,20 +118,39 @@ impl<S: Socket> Outbox<S> {
 
     #[cold]
     fn start_next_buffer(&mut self) {
-        let mut full = std::mem::take(&mut self.buffer);
-        full.bytes.shrink_to_fit();
-        self.earlier_bytes += full.len();
-        self.earlier.push_back(full);
+        self.earlier.push_buffer(std::mem::take(&mut self.buffer));
+    }
+
+    /// Appends replies to reads, of which the last may have a large value.
+    pub(crate) fn append_reads(
+        &mut self,
+        recorder: &Recorder,
+        write: impl FnOnce(&mut Vec<u8>) -> Option<ReplyTail>,
+    ) -> bool {
+        let needs_whole_frames = self.wide_replies.is_some();
+        let mut tail = None;
+        let was_open = self.append(recorder, |out| match write(out) {
+            Some(rest) if needs_whole_frames => rest.write(out),
+            rest => tail = rest,
+        });
+
+        if let Some(tail) = tail {
+            self.bytes += tail.wire_bytes() as u64;
+            self.start_next_buffer();
+            self.earlier.push_value(tail.value);
+            tail.stat.write(&mut self.buffer.bytes);
+        }
+        was_open
     }
 
     /// Appends replies to reads that begin within the client's share.
     pub(crate) fn append_within_share(
         &mut self,
         recorder: &Recorder,
-        write: impl FnOnce(&mut Vec<u8>),
+        write: impl FnOnce(&mut Vec<u8>) -> Option<ReplyTail>,
     ) -> bool {
-        let was_open = self.append(recorder, write);
-        self.budget.allow(self.unsent_bytes());
+        let was_open = self.append_reads(recorder, write);
+        self.budget.allow(self.held_bytes());
         was_open
     }
 
@@ -161,7 +179,7 @@ impl<S: Socket> Outbox<S> {
     }
 
     fn update_usage(&mut self) {
-        self.budget.set(self.unsent_bytes());
+        self.budget.set(self.held_bytes());
     }
 
     fn write(&mut self, write: impl FnOnce(&mut Vec<u8>)) -> bool {
@@ -188,19 +206,24 @@ impl<S: Socket> Outbox<S> {
         if let Some(socket) = self.socket.take() {
             socket.shutdown(Shutdown::Write);
         }
-        self.earlier = VecDeque::new();
-        self.earlier_bytes = 0;
+        self.earlier = OutputQueue::default();
         self.buffer = SendBuffer::default();
         self.update_usage();
     }
 
-    /// True if the unsent output and this many more bytes exceed the client's share.
+    /// True if the unsent output and this many more bytes exceed the client's share. Repeated
+    /// values take little of it, but one flush must not have any amount to send.
     pub(crate) fn is_at_share(&self, reserved_bytes: usize) -> bool {
-        self.budget.exceeds_share(self.unsent_bytes() + reserved_bytes)
+        self.budget.exceeds_share(self.held_bytes() + reserved_bytes)
+            || self.unsent_bytes() > OUTPUT_SHARE_BYTES_MAX
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.earlier.held_bytes() + self.buffer.len()
     }
 
     pub(crate) fn unsent_bytes(&self) -> usize {
-        self.earlier_bytes + self.buffer.len()
+        self.earlier.unsent_bytes() + self.buffer.len()
     }
 
     pub(crate) fn lagging_since(&self) -> Option<Instant> {
@@ -226,7 +249,7 @@ impl<S: Socket> Outbox<S> {
         match self.write_buffers() {
             Ok(true) => {}
             Ok(false) => {
-                let first = self.earlier.front_mut().unwrap_or(&mut self.buffer);
+                let first = self.earlier.first_buffer().unwrap_or(&mut self.buffer);
                 first.compact();
                 first.shrink(0);
 
@@ -251,21 +274,6 @@ impl<S: Socket> Outbox<S> {
     /// Returns true if the socket has accepted everything.
     fn write_buffers(&mut self) -> io::Result<bool> {
         let socket = self.socket.as_deref().ok_or(io::ErrorKind::NotConnected)?;
-
-        while let Some(first) = self.earlier.front_mut() {
-            let before = first.len();
-            let is_sent = first.write_to(socket)?;
-            self.earlier_bytes -= before - first.len();
-            if !is_sent {
-                return Ok(false);
-            }
-            self.earlier.pop_front();
-        }
-
-        // An idle connection holds no allocation.
-        if self.earlier.capacity() > 0 {
-            self.earlier = VecDeque::new();
-        }
-        self.buffer.write_to(socket)
+        self.earlier.write_to(socket, &mut self.buffer)
     }
 }

@@ -1,12 +1,17 @@
 //! The send buffer of client connections and peer links.
 
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, IoSlice};
 use std::net::Shutdown;
 
 /// The sending side of a connection: a `Transport`, or a fake in tests.
 pub(crate) trait Socket {
     /// Writes without blocking. After `WouldBlock`, the next write must start with the same bytes.
     fn try_write(&self, bytes: &[u8]) -> io::Result<usize>;
+
+    /// Like [`Socket::try_write`], for several slices of which the first is not empty.
+    fn try_write_vectored(&self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.try_write(&slices[0])
+    }
 
     /// Ends the stream after the bytes written so far.
     fn shutdown(&self, how: Shutdown);
@@ -32,6 +37,11 @@ impl SendBuffer {
 
     pub(crate) fn unsent(&self) -> &[u8] {
         &self.bytes[self.sent..]
+    }
+
+    /// Records that this many more bytes are sent.
+    pub(crate) fn advance(&mut self, bytes: usize) {
+        self.sent += bytes;
     }
 
     /// Writes as much as the socket accepts. Returns true if that was everything.

@@ -11,21 +11,21 @@ const STAT_BYTES: usize = 68;
 /// The offset of the error code in a reply, after the xid and the zxid.
 const ERROR_OFFSET: usize = 12;
 
-/// Records the replies and events in a sequence of complete frames. Returns their number.
+/// Records the replies and events in a sequence of frames, of which the last may lack its tail.
+/// Returns their number.
 pub(crate) fn record_sent(recorder: &Recorder, mut frames: &[u8]) -> u64 {
     let mut packets = 0;
     while let Some((head, rest)) = frames.split_first_chunk::<4>() {
-        let len = (u32::from_be_bytes(*head) as usize).min(rest.len());
-        let (payload, remaining) = rest.split_at(len);
-        record_packet(recorder, payload);
+        let len = u32::from_be_bytes(*head);
+        let (payload, remaining) = rest.split_at(rest.len().min(len as usize));
+        record_packet(recorder, payload, len.into());
         packets += 1;
         frames = remaining;
     }
     packets
 }
 
-fn record_packet(recorder: &Recorder, payload: &[u8]) {
-    let bytes = payload.len() as u64;
+fn record_packet(recorder: &Recorder, payload: &[u8], bytes: u64) {
     recorder.packet_sent();
     recorder.response_encoded(bytes);
 

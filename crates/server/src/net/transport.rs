@@ -144,6 +144,13 @@ impl Socket for Transport {
         }
     }
 
+    fn try_write_vectored(&self, slices: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        match self {
+            Transport::Plain(socket) => socket.try_write_vectored(slices),
+            Transport::Tls(stream) => stream.try_write(&slices[0]),
+        }
+    }
+
     fn shutdown(&self, how: Shutdown) {
         if let Some(stream) = self.tls() {
             stream.notify_close();

@@ -12,6 +12,7 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 
 use base::{SessionId, Zxid};
+use bytes::Bytes;
 use wire::{Acl, Perms, Record, Stat, StatPersisted};
 
 use crate::acl::table::{AclId, AclList, AclTable};
@@ -633,6 +634,14 @@ impl<'t> NodeRef<'t> {
     #[must_use]
     pub fn data(&self) -> Option<&'t [u8]> {
         self.node.data()
+    }
+
+    /// A reference to the data of a large node, which keeps that data after a write.
+    #[must_use]
+    pub fn shared_data(&self) -> Option<Bytes> {
+        let large = self.tree.store.large_of(self.id)?;
+        let start = large.len() - self.data()?.len();
+        Some(Bytes::from_owner(large.clone()).slice(start..))
     }
 
     /// The node's ACL. Open to all if none was stored.

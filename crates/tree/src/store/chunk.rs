@@ -64,7 +64,7 @@ pub(crate) const CACHE_LINE: usize = 64;
 
 const _: () = assert!(size_of::<Chunk>() == CACHE_LINE);
 
-/// The data of each large node, after its name if that is long. Views share it.
+/// The data of each large node, after its name if that is long. Views and replies share it.
 #[derive(Default)]
 struct Large(Vec<Option<Arc<[u8]>>>);
 
@@ -334,7 +334,7 @@ impl Chunk {
         stored.expect("records refer to existing entries")
     }
 
-    /// The data of a large node, unless it is null or a view shares it.
+    /// The data of a large node, unless it is null or shared.
     fn large_data_mut(&mut self, slot: usize) -> Option<&mut [u8]> {
         let overflow = Record(self.record(slot)?).overflow().filter(|it| it.has_data)?;
         let bytes = self.large.as_mut()?.0[usize::from(overflow.index)].as_mut()?;

@@ -23,6 +23,7 @@ mod prefetch;
 
 use alloc::borrow::ToOwned;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::mutant;
@@ -123,6 +124,11 @@ impl Store {
     #[inline(always)]
     pub(crate) fn node(&self, id: NodeId) -> Node<'_> {
         self.chunks[id.chunk()].node(id.slot())
+    }
+
+    /// The part of a large node that is stored outside its chunk. It ends with the node's data.
+    pub(crate) fn large_of(&self, id: NodeId) -> Option<&Arc<[u8]>> {
+        self.chunks[id.chunk()].large_of(id.slot())
     }
 
     /// The chunk with this number, for changes that do not alter its nodes.

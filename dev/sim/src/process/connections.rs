@@ -155,7 +155,12 @@ impl ConnectionHost for Host<'_> {
     fn serve_reads(&mut self, mut reads: DirectReads<'_, '_>) {
         let replica = self.shared.replica.read();
         let before = self.outbox.bytes.len();
-        self.outbox.append(|out| while reads.serve_next(&replica, out).is_some() {});
+        self.outbox.append(|out| {
+            while reads.serve_next(&replica, out).is_some() {}
+            if let Some(tail) = reads.into_tail() {
+                tail.write(out);
+            }
+        });
         self.reply_bytes = self.outbox.bytes.len() - before;
     }
 

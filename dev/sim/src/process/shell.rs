@@ -183,12 +183,16 @@ impl Sink for SimShell {
         &mut self,
         conn: ConnId,
         is_forced: bool,
-        write: &mut dyn FnMut(&mut Vec<u8>),
+        write: &mut dyn FnMut(&mut Vec<u8>) -> Option<node::ReplyTail>,
     ) -> bool {
         if !is_forced && self.connections.get(&conn).is_some_and(|it| it.outbox.is_full()) {
             return false;
         }
-        self.append(conn, write);
+        self.append(conn, &mut |out| {
+            if let Some(tail) = write(out) {
+                tail.write(out);
+            }
+        });
         true
     }
 
