@@ -10,12 +10,12 @@ use crate::cargo;
 use crate::process::run;
 use crate::workspace::{root, target};
 
-/// The whole benchmark takes several hours.
+/// The whole benchmark takes hours.
 const DEADLINE: Duration = Duration::from_secs(12 * 3600);
 
 /// Runs the benchmark with these arguments.
 pub fn run_bench(arguments: &[String]) -> Result<()> {
-    // Optimized, because some rows run our client library in this process.
+    // Optimized, because some rows run their clients or delay packets in this process.
     let build = cargo::command(
         "build --quiet --profile simulation --package rookeeper-measure --example measure",
     );

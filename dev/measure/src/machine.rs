@@ -113,20 +113,6 @@ fn sequential_write_rate(folder: &Path, bytes: f64) -> Result<f64> {
     Ok(rate)
 }
 
-/// Returns the number of connections dropped since boot because a listen queue was full.
-///
-/// # Errors
-/// Returns an error if the kernel does not report it.
-pub fn listen_drops() -> Result<u64> {
-    // `procfs` has no parser for this file.
-    let text = fs::read_to_string("/proc/net/netstat")?;
-    let mut lines = text.lines().filter(|line| line.starts_with("TcpExt:"));
-    let (names, values) = (lines.next().context("TcpExt")?, lines.next().context("TcpExt")?);
-    let column = names.split_whitespace().position(|name| name == "ListenDrops");
-    let value = values.split_whitespace().nth(column.context("ListenDrops")?);
-    Ok(value.context("ListenDrops")?.parse()?)
-}
-
 /// Returns the steal time and total CPU time since boot, in ticks.
 ///
 /// # Errors
@@ -152,7 +138,6 @@ mod tests {
 
     #[test]
     fn reads_kernel_counters() {
-        listen_drops().unwrap();
         let (stolen, all) = ticks().unwrap();
         assert!(all > 0 && stolen < all);
     }

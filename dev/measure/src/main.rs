@@ -77,18 +77,15 @@ struct Arguments {
     /// Measure the rows that have a performance target, compare them with it, and publish nothing.
     #[arg(long, conflicts_with_all = ["rows", "list", "clients", "page", "section"])]
     targets: bool,
-    /// Measure and print only this group of rows. Its long rows run only when they are named.
+    /// Measure and print only this group of rows.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["list", "clients", "page"])]
     section: Option<Section>,
     /// Run one gray failure as the router of a new network. The program passes this to itself.
     #[arg(long, hide = true, exclusive = true)]
     gray_trial: Option<String>,
-    /// Run one trial as the router of a new network. The program passes this to itself.
+    /// Run one setup as the router of a new network. The program passes this to itself.
     #[arg(long, hide = true, exclusive = true)]
-    isolated: Option<String>,
-    /// Hold a group of sessions through a failover. The program passes this to itself.
-    #[arg(long, hide = true, exclusive = true)]
-    session_group: Option<String>,
+    routed: Option<String>,
 }
 
 fn main() -> ExitCode {
@@ -104,14 +101,11 @@ fn main() -> ExitCode {
 fn run() -> Result<()> {
     process::end_children_on_interrupt()?;
     let arguments = Arguments::parse();
-    if let Some(trial) = &arguments.isolated {
-        return workloads::trials::run_isolated(trial);
+    if let Some(setup) = &arguments.routed {
+        return workloads::routed::serve(setup);
     }
     if let Some(trial) = &arguments.gray_trial {
         return gray::run_trial(trial);
-    }
-    if let Some(group) = &arguments.session_group {
-        return workloads::session_group::run(group);
     }
     if arguments.list {
         list_rows();
@@ -148,7 +142,7 @@ fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
     let is_published = arguments.rows.is_empty() && !arguments.targets && section.is_none();
     let rows = match section {
         Some(section) => {
-            let rows = ROWS.iter().filter(|row| row.setup.section == section && !row.setup.is_long);
+            let rows = ROWS.iter().filter(|row| row.setup.section == section);
             rows.map(|row| row.id.to_owned()).collect()
         }
         None if arguments.targets => targets::rows().map(str::to_owned).collect(),
@@ -167,9 +161,6 @@ fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
     let needs_browser = plan.rows.iter().any(|id| id.starts_with("UI"));
     if needs_browser || subjects.contains(&&Subject::Java) {
         fetch()?;
-    }
-    if subjects.contains(&&Subject::Etcd) {
-        workloads::etcd::install()?;
     }
     workspace::use_release_build()?;
     if arguments.smoke {

@@ -9,12 +9,12 @@ use tempfile::TempDir;
 
 use crate::record::{Measurements, Record};
 use crate::recorder::Recorder;
-use crate::row::{Row, Section, Setup, Work};
+use crate::row::{Row, Setup};
 use crate::rows::ROWS;
 use crate::steal::{self, Attempt};
 use crate::subject::Subject;
 use crate::summary::{self, Summary};
-use crate::workloads::{Scale, Workbench, etcd};
+use crate::workloads::{Scale, Workbench};
 use crate::{gray, java, machine, published, targets};
 
 /// What to measure.
@@ -75,7 +75,7 @@ impl Plan {
                 rounds.flat_map(|n| setup.subjects.iter().map(move |it| (n, it)))
             {
                 let mut rows = rows.clone();
-                rows.retain(|row| round < self.rounds_of(row) && self.measures(row, subject));
+                rows.retain(|row| round < self.rounds_of(row) && self.measures(subject));
                 steps.push(Step { setup, rows, subject, round });
             }
         }
@@ -92,14 +92,9 @@ impl Plan {
         })
     }
 
-    fn measures(&self, row: &Row, subject: Subject) -> bool {
-        match subject {
-            _ if self.only.is_some_and(|only| only != subject) => false,
-            Subject::Null if self.is_for_page => false,
-            // The null server has no tree to fill.
-            Subject::Null => !matches!(row.work, Work::Fill),
-            _ => true,
-        }
+    fn measures(&self, subject: Subject) -> bool {
+        let is_hidden = self.is_for_page && subject == Subject::Null;
+        !is_hidden && self.only.is_none_or(|only| only == subject)
     }
 
     /// Runs the measurements and prints a table of all their metrics. Returns the failures, after
@@ -144,7 +139,7 @@ impl Plan {
             let folder = tempfile::tempdir()?;
             let mut fixture = Workbench::set_up(setup, subject, &Scale::SMOKE, folder.path())?;
             for row in rows {
-                let figures = fixture.work(&row.work);
+                let figures = fixture.work(row);
                 let figures =
                     figures.with_context(|| format!("{} on {}", row.id, subject.title()))?;
                 let missing = row.metrics.iter().find(|f| !figures.contains_key(f.key));
@@ -163,7 +158,7 @@ struct Bench {
     /// Holds all files that the servers write. Removed when the run ends.
     scratch: TempDir,
     started: Instant,
-    /// What has failed. A failure of Apache ZooKeeper or etcd is a result, and is not listed.
+    /// What has failed. A failure of Apache ZooKeeper is a result, and is not listed.
     failures: Vec<String>,
 }
 
@@ -183,11 +178,7 @@ impl Bench {
             if let (Some(failure), Subject::Rookeeper | Subject::Null) = (&failure, subject) {
                 self.failures.push(format!("{} failed on {}: {failure}", row.id, subject.title()));
             }
-            let version = match subject {
-                Subject::Etcd => Some(etcd::version()?),
-                Subject::Java => Some(java::flags().join(" ")),
-                Subject::Rookeeper | Subject::Null => None,
-            };
+            let version = (subject == Subject::Java).then(|| java::flags().join(" "));
             let record = self.recorder.new_record(row.id, subject, round);
             self.recorder.store.add(Record { version, stolen, figures, failure, ..record })?;
         }
@@ -202,26 +193,18 @@ impl Bench {
         subject: Subject,
         round: u32,
     ) -> Result<Vec<Attempt>> {
-        // The servers of these rows leave too little behind to disturb the next ones.
-        if setup.section != Section::Failover || setup.is_long {
-            machine::settle();
-        }
+        machine::settle();
         let folder = tempfile::tempdir_in(self.scratch.path())?;
-        let before_setup = machine::ticks()?;
         let mut fixture = Workbench::set_up(setup, subject, &Scale::FULL, folder.path())
             .with_context(|| format!("starting {} with {}", subject.title(), setup.name));
-        let stolen_in_setup = machine::stolen_since(before_setup)?;
         let mut attempts = Vec::new();
         for row in rows {
             let before = machine::ticks()?;
             let found = match &mut fixture {
-                Ok(fixture) => fixture.work(&row.work),
+                Ok(fixture) => fixture.work(row),
                 Err(error) => Err(anyhow::anyhow!("{error:#}")),
             };
-            let stolen = match row.work {
-                Work::Fill => stolen_in_setup,
-                _ => machine::stolen_since(before)?,
-            };
+            let stolen = machine::stolen_since(before)?;
             let (figures, failure) = match found {
                 Ok(figures) => (figures, None),
                 Err(error) => {
@@ -273,10 +256,10 @@ mod tests {
             rows: ids.iter().map(|&id| id.to_owned()).collect(),
             ..Plan::default()
         };
-        let groups = plan(&["T1", "W3", "R4"]).setups().unwrap();
+        let groups = plan(&["T3", "W3", "R4"]).setups().unwrap();
         let ids: Vec<Vec<_>> =
             groups.iter().map(|(_, rows)| rows.iter().map(|row| row.id).collect()).collect();
-        assert_eq!(ids, [vec!["T1"], vec!["R4", "W3"]]);
+        assert_eq!(ids, [vec!["T3"], vec!["R4", "W3"]]);
         assert!(plan(&["R9"]).setups().unwrap_err().to_string().contains("R9"));
         let all: usize = plan(&[]).setups().unwrap().iter().map(|(_, rows)| rows.len()).sum();
         assert_eq!(all, ROWS.len());

@@ -17,9 +17,6 @@ use crate::subject::Subject;
 /// The results of one round, keyed by metric.
 pub type Measurements = BTreeMap<String, f64>;
 
-/// The prefix of a metric's key for its value without the row's task.
-pub const BASELINE: &str = "without/";
-
 /// The file that holds the records.
 pub fn path() -> PathBuf {
     workspace::target().join("bench/records.jsonl")
@@ -32,7 +29,7 @@ pub struct Record {
     pub row: String,
     /// The measured server.
     pub subject: Subject,
-    /// What neither the commit nor a pin determines: etcd's version, or the flags of the JVM.
+    /// The flags of the JVM, which neither the commit nor a pin determines.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// The round, counted from 0.

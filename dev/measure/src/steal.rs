@@ -11,16 +11,7 @@ const LIMIT: f64 = 0.10;
 const REPEATS_MAX: usize = 2;
 
 /// Counts of faults. A result has the highest of all attempts, so that a repeat hides none.
-const FAULTS: &[&str] = &[
-    "elections",
-    "expired",
-    "dropped",
-    "lost",
-    "doubled",
-    "connection_losses",
-    "suspensions",
-    "other_errors",
-];
+const FAULTS: &[&str] = &["elections", "expired", "dropped"];
 
 const MARK: &str = " †";
 const FOOTNOTE: &str = "\n† The host stole over 10% of the CPU time in a round of this row.\n";
@@ -118,8 +109,8 @@ mod tests {
 
     #[test]
     fn a_repeat_hides_no_fault() {
-        let attempt = |stolen, lost, pause_s| {
-            let figures = [("lost".into(), lost), ("pause_s".into(), pause_s)].into();
+        let attempt = |stolen, expired, pause_s| {
+            let figures = [("expired".into(), expired), ("pause_s".into(), pause_s)].into();
             Attempt { stolen, figures, failure: None }
         };
         let mut kept = attempt(0.4, 1.0, 9.0);

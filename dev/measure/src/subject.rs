@@ -1,4 +1,4 @@
-//! The benchmarked servers: Apache ZooKeeper, Rookeeper, the null server and etcd.
+//! The benchmarked servers: Apache ZooKeeper, Rookeeper and the null server.
 
 use clap::ValueEnum;
 use harness::{Kind, Release};
@@ -16,8 +16,6 @@ pub enum Subject {
     Rookeeper,
     /// The null server.
     Null,
-    /// etcd, which only the etcd and failover sections measure.
-    Etcd,
 }
 
 impl Subject {
@@ -27,16 +25,15 @@ impl Subject {
             Self::Java => "Apache ZooKeeper",
             Self::Rookeeper => "Rookeeper",
             Self::Null => "null server",
-            Self::Etcd => "etcd",
         }
     }
 
-    /// Returns the harness's kind for this server, or `None` for the null server and etcd.
+    /// Returns the harness's kind for this server, or `None` for the null server.
     pub fn kind(self) -> Option<Kind> {
         match self {
             Self::Java => Some(Kind::Java(Release::V3_9)),
             Self::Rookeeper => Some(Kind::rookeeper()),
-            Self::Null | Self::Etcd => None,
+            Self::Null => None,
         }
     }
 }

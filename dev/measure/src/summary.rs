@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cloud_cases::CASES;
-use crate::record::{BASELINE, Record, RecordStore};
+use crate::record::{Record, RecordStore};
 use crate::row::{Metric, Row, Section, Unit};
 use crate::steal;
 use crate::subject::Subject;
@@ -81,44 +81,6 @@ impl Summary {
         self.records.iter().any(|it| it.subject == subject && it.failure.is_some())
     }
 
-    /// Formats the median and, if the rounds differ, the range.
-    fn format_spread(&self, values: &BTreeMap<u32, f64>) -> String {
-        let Some(spread) = Spread::of(&Vec::from_iter(values.values().copied())) else {
-            return String::new();
-        };
-        let [min, median, max] =
-            [spread.min, spread.median, spread.max].map(|it| format_value(it, self.metric.unit));
-        if min == max { median } else { format!("{median} ({min}–{max})") }
-    }
-
-    /// Returns the values without and with the row's task, and the change within a round.
-    fn overhead_cells(&self) -> Vec<String> {
-        let with = self.values(Subject::Rookeeper);
-        let without = self.values_of(Subject::Rookeeper, &format!("{BASELINE}{}", self.metric.key));
-        let percent = |(round, it): (_, &f64)| Some((it / without.get(round)? - 1.0) * 100.0);
-        let change = Spread::of(&Vec::from_iter(with.iter().filter_map(percent)))
-            .map_or(String::new(), |Spread { min, median, max }| {
-                format!("**{median:+.1}%** ({min:+.1} to {max:+.1})")
-            });
-        vec![self.format_spread(&without), self.format_spread(&with), change]
-    }
-
-    /// A count is summed, because a median would hide a write that one round has lost.
-    fn cells_with_etcd(&self) -> Vec<String> {
-        let is_count = self.metric.unit == Unit::Count;
-        let cell = |subject| {
-            let values = self.values(subject);
-            let text = if is_count {
-                format_value(values.values().sum(), Unit::Count)
-            } else {
-                self.format_spread(&values)
-            };
-            self.with_failures(subject, (!values.is_empty()).then_some(text))
-        };
-        let ratio = if is_count { String::new() } else { self.format_ratio() };
-        vec![cell(Subject::Java), cell(Subject::Etcd), cell(Subject::Rookeeper), ratio]
-    }
-
     /// Elections are summed, and the longest wait is that of all rounds.
     fn isolation_cell(&self) -> String {
         let cells = [Subject::Java, Subject::Rookeeper].map(|subject| {
@@ -162,11 +124,7 @@ impl Summary {
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|it| self.cell(it));
-        let ratio = if ["dropped", "expired", "refused", "snapshots"].contains(&self.metric.key) {
-            String::new()
-        } else {
-            self.format_ratio()
-        };
+        let ratio = if self.metric.key == "expired" { String::new() } else { self.format_ratio() };
         vec![java, ours, ratio, null]
     }
 
@@ -193,21 +151,15 @@ type Cells = fn(&Summary) -> Vec<String>;
 
 /// Formats a Markdown table with the columns of `section`, and one row per summary.
 pub fn table(section: Section, summaries: &[Summary]) -> String {
-    let (columns, cells): (&[&str], Cells) = match section {
+    match section {
         Section::Main | Section::Applications | Section::Tls => {
-            (&["Apache ZooKeeper", "Rookeeper", "ratio", "null server"], Summary::comparison_cells)
+            let columns = ["Apache ZooKeeper", "Rookeeper", "ratio", "null server"];
+            format_table(&columns, Summary::comparison_cells, summaries)
         }
-        Section::OldTrees => return comparison_table(summaries),
-        Section::Cloud => return cloud_table(summaries),
+        Section::Cloud => cloud_table(summaries),
+        Section::Isolation => isolation_table(summaries),
         Section::GrayFailures => unreachable!("no setup belongs to this section"),
-        Section::Isolation => return isolation_table(summaries),
-        Section::History => (&["baseline", "history", "change"], Summary::overhead_cells),
-        Section::Operations => (&["without", "with", "change"], Summary::overhead_cells),
-        Section::Etcd | Section::Failover => {
-            (&["Apache ZooKeeper", "etcd", "Rookeeper", "ratio"], Summary::cells_with_etcd)
-        }
-    };
-    format_table(columns, cells, summaries)
+    }
 }
 
 /// Formats a table of both servers and their ratio.
@@ -290,7 +242,7 @@ pub fn format_value(value: f64, unit: Unit) -> String {
         Unit::Bytes if value < 1024.0 * 1024.0 => format!("{} KiB", digits(value / 1024.0)),
         Unit::Bytes => format!("{} MiB", digits(value / 1024.0 / 1024.0)),
         Unit::Count => grouped(value),
-        Unit::Share | Unit::Attained => format!("{}%", digits(value * 100.0)),
+        Unit::Share => format!("{}%", digits(value * 100.0)),
     }
 }
 
@@ -326,27 +278,6 @@ mod tests {
         assert_eq!((spread.min, spread.median, spread.max), (1.0, 3.0, 9.0));
         assert_eq!(Spread::of(&[3.0, 1.0]).unwrap().median, 2.0);
         assert_eq!(Spread::of(&[]), None);
-    }
-
-    /// Formats two rounds in which the metric is 80, or 100 without a task.
-    fn table_of(id: &str, key: &str) -> String {
-        let row = crate::rows::ROWS.iter().find(|row| row.id == id).unwrap();
-        let metric = *row.metrics.iter().find(|it| it.key == key).unwrap();
-        let records = (0..2).map(|round| Record {
-            figures: [(key.into(), 80.0), (format!("{BASELINE}{key}"), 100.0)].into(),
-            ..Record::example(id, round, "abc")
-        });
-        table(row.setup.section, &[Summary { row, metric, records: records.collect() }])
-    }
-
-    #[test]
-    fn an_overhead_is_shown_as_the_change_from_its_baseline() {
-        assert!(table_of("R4-scrape", "ops_per_s").contains("| 100/s | 80/s | **-20.0%**"));
-    }
-
-    #[test]
-    fn the_failover_section_sums_counts() {
-        assert!(table_of("FO-curator-kill", "lost").contains("| lost writes |  |  | 160 |"));
     }
 
     #[test]

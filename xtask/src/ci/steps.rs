@@ -27,7 +27,7 @@ const MUTANT_SAMPLE: &str =
     "test(/^checks::(durability|lease|quorum)$/) | test(=a_failure_can_be_read)";
 
 /// The benchmark rows that CI runs: reads and writes on one server, a start, and a failover.
-const BENCHMARK_ROWS: &[&str] = &["R4", "W3", "T1", "F1"];
+const BENCHMARK_ROWS: &[&str] = &["R4", "W3", "T2-snapshot", "F1"];
 
 /// Steps of one lane run in order. The lanes run side by side.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

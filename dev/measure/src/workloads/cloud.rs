@@ -4,20 +4,15 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use harness::client::{Session, watch_body};
-use harness::delay_line::DelayLine;
-use harness::ensemble::Ensemble;
-use harness::network::Network;
-use harness::{ChildProcess, Server, class_path, java, javac};
+use harness::{ChildProcess, class_path, java, javac};
 use wire::{CreateMode, OpCode};
 
-use super::Scale;
 use super::isolation::{SESSION_TIMEOUT_MS, percentile_us, request, send_all, set};
 use super::report::number;
 use super::tool::Tool;
-use super::trials::TrialSite;
-use super::warm_up::Jvms;
+use super::{Fixture, Scale};
 use crate::cloud_cases::{CASES, Case, Probe};
 use crate::gray::NO_DNS;
 use crate::record::Measurements;
@@ -46,40 +41,37 @@ struct Cloud<'a> {
     large_tree: String,
 }
 
-impl TrialSite<'_> {
-    /// Measures all cases on one ensemble. This process must be the router of `network`.
-    pub(super) fn cloud_latencies(&self, network: &Network) -> Result<Measurements> {
-        let line = DelayLine::start(network)?;
-        line.set_round_trip(CASES[0].place.round_trip);
-        let ensemble = self.start(Some(network))?;
-        let cloud = Cloud::prepare(self, &ensemble)?;
+impl Fixture<'_> {
+    /// Measures all cases.
+    pub(super) fn cloud_latencies(&self) -> Result<Measurements> {
+        let cloud = Cloud::prepare(self)?;
 
-        let pids = ensemble.servers.values().map(Server::pid).collect();
-        let jvms = Jvms::among(pids, self.subject, self.scale);
-        line.set_round_trip(Duration::ZERO);
-        jvms.warm_up(&cloud.tool, &ensemble.connect_string(), self.scale)?;
+        let jvms = self.jvms();
+        self.set_round_trip(Duration::ZERO);
+        jvms.warm_up(&cloud.tool, &self.running.connect_string(), self.scale)?;
 
         let mut found = Measurements::new();
         for case in CASES {
-            line.set_round_trip(case.place.round_trip);
+            self.set_round_trip(case.place.round_trip);
             let latency_us = jvms.repeat_until_warm(|| cloud.measure(case));
             found.insert(case.key.into(), latency_us.context(case.key)?);
         }
 
-        ensure!(ensemble.addr(ensemble.leader()?) == cloud.members[0], "the leader has changed");
+        self.running.ensure_same_leader()?;
         Ok(found)
     }
 }
 
 impl<'a> Cloud<'a> {
-    fn prepare(site: &TrialSite<'a>, ensemble: &Ensemble) -> Result<Cloud<'a>> {
-        let members = ensemble.socket_addrs(&ensemble.leader_first()?);
-        let tool =
-            Tool { address: members[0], secure: None, subject: site.subject, value_bytes: 100 };
-
-        let (small_tree, _) = tool.fill(SMALL_VALUES)?;
-        let (large_tree, _) = tool.fill(LARGE_VALUES)?;
-        Ok(Cloud { scale: site.scale, members, tool, small_tree, large_tree })
+    fn prepare(fixture: &Fixture<'a>) -> Result<Cloud<'a>> {
+        let tool = fixture.tool();
+        Ok(Cloud {
+            scale: fixture.scale,
+            members: fixture.running.addresses(),
+            small_tree: tool.fill(SMALL_VALUES)?,
+            large_tree: tool.fill(LARGE_VALUES)?,
+            tool,
+        })
     }
 
     /// Returns the case's latency in microseconds.

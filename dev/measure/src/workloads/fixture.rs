@@ -1,21 +1,20 @@
 //! Starts the server of a setup, and dispatches each workload to its module.
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use harness::processes::usage::Usage;
-use harness::{ForeignClient, Kind, workspace};
+use anyhow::{Context, Result};
+use harness::delay_line::DelayLine;
+use harness::network::Network;
 
-use super::report::{figures, load_figures, load_with_cpu};
+use super::report::{figures, load_figures};
 use super::running::RunningServer;
 use super::secure_port::SecurePort;
 use super::tool::{RunLength, Tool};
 use super::warm_up::{Jvms, WarmUp};
-use super::{Scale, console, recipes};
+use super::{Scale, console};
+use crate::cloud_cases::REGIONS;
 use crate::record::Measurements;
 use crate::row::{Setup, Traffic, TreeSpec, Work};
 use crate::subject::Subject;
@@ -29,8 +28,26 @@ pub struct Fixture<'a> {
     pub(super) folder: PathBuf,
     pub(super) running: RunningServer,
     pub(super) secure: Option<SecurePort>,
-    /// The tree's path and the measurements of its fill.
-    pub(super) filled: Option<(String, Measurements)>,
+    /// The path of the setup's tree.
+    pub(super) tree: Option<String>,
+    links: Option<Links>,
+}
+
+/// The network between the members of a routed setup.
+struct Links {
+    line: DelayLine,
+    network: Network,
+}
+
+impl Links {
+    /// The links start at their longest, so that no member has to notice that the others have moved
+    /// away.
+    fn start(members: usize) -> Result<Self> {
+        let network = Network::new(members)?;
+        let line = DelayLine::start(&network)?;
+        line.set_round_trip(REGIONS.round_trip);
+        Ok(Self { line, network })
+    }
 }
 
 impl<'a> Fixture<'a> {
@@ -46,12 +63,23 @@ impl<'a> Fixture<'a> {
     ) -> Result<Self> {
         let folder = folder.to_path_buf();
         let secure = setup.uses_tls.then(|| SecurePort::new(&folder)).transpose()?;
-        let running = RunningServer::start(subject, setup, &folder, secure.as_ref())?;
-        let mut fixture = Self { setup, subject, scale, folder, running, secure, filled: None };
+        let links = setup.is_routed.then(|| Links::start(setup.members)).transpose()?;
+        let network = links.as_ref().map(|it| &it.network);
+        let running = RunningServer::start(subject, setup, &folder, secure.as_ref(), network)?;
+
+        let mut fixture =
+            Self { setup, subject, scale, folder, running, secure, tree: None, links };
         if let (Some(tree), true) = (setup.tree, subject != Subject::Null) {
-            fixture.filled = Some(fixture.fill(tree)?);
+            fixture.tree = Some(fixture.fill(tree)?);
         }
         Ok(fixture)
+    }
+
+    /// Sets the time that is added to a round trip between two members, if the setup is routed.
+    pub(super) fn set_round_trip(&self, round_trip: Duration) {
+        if let Some(links) = &self.links {
+            links.line.set_round_trip(round_trip);
+        }
     }
 
     pub(super) fn tool(&self) -> Tool {
@@ -64,20 +92,12 @@ impl<'a> Fixture<'a> {
     }
 
     pub(super) fn path(&self) -> Option<&str> {
-        self.filled.as_ref().map(|(path, _)| path.as_str())
+        self.tree.as_deref()
     }
 
-    pub(super) fn fill(&self, tree: TreeSpec) -> Result<(String, Measurements)> {
-        let (path, mut figures) = if tree.shape == "old" {
-            (self.grow_old_tree()?, Measurements::new())
-        } else {
-            let (path, report) = self.tool().fill(self.scale.tree(tree))?;
-            (path, load_figures(&report)?)
-        };
-        let Usage { rss_bytes, peak_bytes, .. } = self.running.usage()?;
-        figures.insert("rss_bytes".into(), rss_bytes as f64);
-        figures.insert("peak_of_rss".into(), peak_bytes as f64 / rss_bytes as f64);
-        Ok((path, figures))
+    /// Creates a tree at the fixture's scale, and returns its path.
+    pub(super) fn fill(&self, tree: TreeSpec) -> Result<String> {
+        self.tool().fill(self.scale.tree(tree))
     }
 
     /// Runs a workload and returns its measurements.
@@ -102,72 +122,40 @@ impl<'a> Fixture<'a> {
 
     fn run(&mut self, work: &Work) -> Result<Measurements> {
         match work {
-            Work::Fill => {
-                let (_, figures) = self.filled.as_ref().context("the null server holds no tree")?;
-                Ok(figures.clone())
-            }
+            Work::Memory => Ok(figures([("rss_bytes", self.running.usage()?.rss_bytes as f64)])),
             Work::Load(traffic) => {
                 load_figures(&self.tool().load(traffic, self.length(), self.path())?)
             }
-            Work::LoadWithCpu(traffic) => {
-                let load = |measured| {
-                    let length = RunLength::Time { measured, warm_up: Duration::ZERO };
-                    load_figures(&self.tool().load(traffic, length, self.path())?)
-                };
-                load_with_cpu(self.scale, load, || self.running.usage())
-            }
             Work::Application { name, size } => self.application(name, *size),
-            Work::LoadOnFollower(traffic) => {
-                let address = self.running.follower().context("there is no follower")?;
-                let tool = Tool { address, ..self.tool() };
-                load_figures(&tool.load(traffic, self.length(), self.path())?)
-            }
             Work::DeepLoad(traffic) => self.deep_load(traffic),
             Work::SmallestHeap(traffic) => self.smallest_heap(traffic),
             Work::IdleCpu => self.idle_cpu(),
-            Work::SessionFailover(count) => self.session_failover(self.scale.count(*count)),
-            Work::Failover(cause) => self.failover(*cause),
-            Work::Rejoin(traffic, missed) => self.rejoin(traffic, *missed),
-            Work::Interference(traffic) => self.interference(traffic),
-            Work::Cpu(traffic, operations) => {
-                let seconds = self.cpu_s_per_million(traffic, *operations)?;
-                Ok(figures([("cpu_s_per_million", seconds)]))
-            }
-            Work::CpuByThreads(traffic, operations) => self.cpu_by_threads(traffic, *operations),
-            Work::Steady(traffic, seconds) => self.steady(traffic, *seconds),
+            Work::Failover => self.failover(),
             Work::IdleSessions(count) => self.idle_sessions(self.scale.count(*count)),
-            Work::Watches(watched) => self.watches(*watched),
+            Work::Watches(count) => self.watches(*count),
             Work::FanOut(watchers) => self.fan_out(self.scale.count(*watchers)),
-            Work::BadClients(count) => self.with_bad_clients(self.scale.count(*count)),
-            Work::Burst(count) => self.burst(self.scale.count(*count)),
             Work::Reconnect { clients, watches } => self.reconnect(*clients, *watches),
             Work::LeaderCost(traffic, writes) => self.leader_cost(traffic, *writes),
             Work::CreateAndList(count) => self.create_and_list(*count),
-            Work::Snapshots(traffic) => self.snapshots(traffic),
-            Work::Start(data) => self.start(*data),
+            Work::Start(count) => self.start(*count),
             Work::StartPerZnode { small, large } => self.start_per_znode(*small, *large),
-            Work::Size => {
-                let kind =
-                    self.subject.kind().context("the null server is not installed separately")?;
-                Ok(figures([("installed_bytes", installed_bytes(&kind, &self.folder)? as f64)]))
-            }
-            Work::Waiters(count) => {
-                recipes::waiters(self.address(), self.foreign_client()?, self.scale.count(*count))
-            }
-            Work::Instances(count) => {
-                recipes::instances(self.address(), self.foreign_client()?, self.scale.count(*count))
-            }
-            Work::OldTree(work) => self.old_tree(*work),
-            Work::Growth => self.growth(),
-            Work::Trial(_) => anyhow::bail!("a trial starts its own ensemble"),
+            Work::Cloud => self.cloud_latencies(),
             Work::ConsoleDirectory => {
                 let path = self.path().context("the setup has no tree")?;
                 console::open_directory(self.address(), path, &self.folder)
             }
-            Work::Isolation(heavy, placement) => self.isolation(*heavy, *placement),
+            Work::Isolation(heavy) => self.isolation(*heavy),
             Work::History(traffic, count) => self.history(traffic, *count),
-            Work::Overhead(traffic, task) => self.overhead(traffic, *task),
         }
+    }
+
+    fn application(&self, name: &str, (option, size): (&str, u32)) -> Result<Measurements> {
+        let arguments = [
+            format!("{option}={}", self.scale.count(size)),
+            format!("--seconds={}", self.scale.measured.as_secs_f64()),
+            format!("--warm-up={}", self.scale.warm_up.as_secs_f64()),
+        ];
+        load_figures(&self.tool().run(name, &arguments.each_ref().map(String::as_str))?)
     }
 
     fn deep_load(&self, traffic: &Traffic) -> Result<Measurements> {
@@ -178,30 +166,5 @@ impl<'a> Fixture<'a> {
 
     pub(super) fn address(&self) -> SocketAddr {
         self.running.address()
-    }
-
-    /// Starts the Curator client if the subject is Apache ZooKeeper.
-    fn foreign_client(&self) -> Result<Option<ForeignClient>> {
-        let servers = harness::Endpoint::plain(self.address().to_string());
-        (self.subject == Subject::Java)
-            .then(|| ForeignClient::on_curator(&servers, &self.folder))
-            .transpose()
-    }
-}
-
-/// Returns the server's installed size in bytes.
-fn installed_bytes(kind: &Kind, scratch: &Path) -> Result<u64> {
-    match kind {
-        Kind::Rookeeper(binary) => {
-            let stripped = scratch.join("stripped");
-            let status = Command::new("strip").arg("-o").arg(&stripped).arg(binary).status();
-            ensure!(status.context("failed to run strip")?.success(), "strip failed");
-            Ok(fs::metadata(stripped)?.len())
-        }
-        Kind::Java(release) => {
-            let jars =
-                fs::read_dir(workspace::cache().join("java").join(release.line()).join("lib"))?;
-            jars.map(|jar| Ok(jar?.metadata()?.len())).sum()
-        }
     }
 }

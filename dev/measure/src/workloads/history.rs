@@ -1,4 +1,4 @@
-//! Compares `rookeeper history` with the server's replay of the same log.
+//! Measures a scan of a log by `rookeeper history`.
 
 use std::process::{Command, Stdio};
 use std::thread;
@@ -9,9 +9,10 @@ use harness::Runner;
 use harness::processes::usage::Usage;
 
 use super::Fixture;
+use super::report::figures;
 use super::running::RunningServer;
 use super::tool::RunLength;
-use crate::record::{BASELINE, Measurements};
+use crate::record::Measurements;
 use crate::row::Traffic;
 
 const DEADLINE: Duration = Duration::from_secs(300);
@@ -19,7 +20,7 @@ const DEADLINE: Duration = Duration::from_secs(300);
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(2);
 
 impl Fixture<'_> {
-    /// Logs `count` operations and kills the server. Then scans the log, and starts the server on it.
+    /// Logs `count` operations and kills the server. Then scans the log.
     pub(super) fn history(&mut self, traffic: &Traffic, count: u64) -> Result<Measurements> {
         let path = self.path().context("the setup has no tree")?.to_owned();
         self.tool().load(
@@ -31,18 +32,11 @@ impl Fixture<'_> {
             bail!("a scan is measured on a standalone server");
         };
         server.kill9()?;
-        let mut found = Measurements::new();
-        for (name, options) in [("list", &["--diff"][..]), ("export", &["--recursive", "--at=now"])]
-        {
-            let mut command = Runner::rookeeper();
-            command.args(["history", &path, "--data-dir"]).arg(server.data_dir()).args(options);
-            let (took, peak_bytes) = run(&mut command)?;
-            found.insert(format!("{name}_s"), took.as_secs_f64());
-            found.insert(format!("{name}_bytes"), peak_bytes as f64);
-        }
-        let replay_s = server.respawn_timed()?.as_secs_f64();
-        found.extend(["list_s", "export_s"].map(|key| (format!("{BASELINE}{key}"), replay_s)));
-        Ok(found)
+
+        let mut command = Runner::rookeeper();
+        command.args(["history", &path, "--diff", "--data-dir"]).arg(server.data_dir());
+        let (took, peak_bytes) = run(&mut command)?;
+        Ok(figures([("list_s", took.as_secs_f64()), ("list_bytes", peak_bytes as f64)]))
     }
 }
 

@@ -4,16 +4,15 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow};
 use harness::client::{Session, create_body, encoded, watch_body};
-use harness::four_letter_word;
 use wire::{CreateMode, OpCode, PathRequest, SetDataRequest, WriteRequest};
 
 use super::fixture::Fixture;
 use super::report::{figures, load_figures};
-use super::tool::{RunLength, Tool};
+use super::tool::RunLength;
 use crate::record::Measurements;
-use crate::row::{HeavyClient, Placement};
+use crate::row::HeavyClient;
 
 pub(super) const SESSION_TIMEOUT_MS: i32 = 120_000;
 
@@ -29,12 +28,9 @@ type Request = (OpCode, Vec<u8>);
 type Action<'a> = Box<dyn FnOnce() -> Result<f64> + Send + 'a>;
 
 impl Fixture<'_> {
-    pub(super) fn isolation(&self, heavy: HeavyClient, at: Placement) -> Result<Measurements> {
-        let (leader, follower) = (self.address(), self.running.follower().context("no follower")?);
-        let action =
-            self.prepare(heavy, if at == Placement::Leader { leader } else { follower })?;
-        let address = if at == Placement::Follower { follower } else { leader };
-        let mut light = Session::open(address, SESSION_TIMEOUT_MS)?;
+    pub(super) fn isolation(&self, heavy: HeavyClient) -> Result<Measurements> {
+        let action = self.prepare(heavy)?;
+        let mut light = Session::open(self.address(), SESSION_TIMEOUT_MS)?;
         let path = light.create("/light-", b"", CreateMode::EphemeralSequential)?;
         let (epoch, end) = (light.last_zxid.epoch(), Instant::now() + self.scale.measured);
         let (mut gets, mut sets) = (Vec::new(), Vec::new());
@@ -64,17 +60,15 @@ impl Fixture<'_> {
     }
 
     /// Does what the heavy client needs before the measurement.
-    fn prepare(&self, heavy: HeavyClient, address: SocketAddr) -> Result<Action<'_>> {
+    fn prepare(&self, heavy: HeavyClient) -> Result<Action<'_>> {
+        let address = self.address();
         let (tree, measured) = (self.path().context("the setup has no tree")?, self.scale.measured);
         let mut session = Session::open(address, SESSION_TIMEOUT_MS)?;
         let own = session.create("/heavy-", b"", CreateMode::PersistentSequential)?;
         let create = create_body(&format!("{own}/n-"), Some(b""), CreateMode::PersistentSequential);
         let (create, list) =
             ((OpCode::Create, create), (OpCode::GetChildren, watch_body(&own, false)));
-        if let HeavyClient::CreateAndList(count)
-        | HeavyClient::List(count, _)
-        | HeavyClient::Multis(count) = heavy
-        {
+        if let HeavyClient::CreateAndList(count) | HeavyClient::Multis(count) = heavy {
             send_all(&mut session, &vec![create.clone(); self.scale.count(count) as usize])?;
         }
         let repeat = |shape, requests: Vec<Request>| -> Action<'_> {
@@ -83,7 +77,7 @@ impl Fixture<'_> {
         Ok(match heavy {
             HeavyClient::Idle => Box::new(|| Ok(0.0)),
             HeavyClient::Load(traffic) => {
-                let tool = Tool { address, ..self.tool() };
+                let tool = self.tool();
                 let length = RunLength::Time { measured, warm_up: Duration::ZERO };
                 Box::new(move || {
                     Ok(load_figures(&tool.load(&traffic, length, Some(tree))?)?["ops_per_s"])
@@ -94,7 +88,6 @@ impl Fixture<'_> {
                 repeat(PIPELINED, vec![(OpCode::GetAllChildrenNumber, body)])
             }
             HeavyClient::CreateAndList(_) => repeat((4, 40), vec![create, list]),
-            HeavyClient::List(_, connections) => repeat((connections, 1), vec![list]),
             HeavyClient::Multis(_) => {
                 let names = session.children(&own, false)?;
                 let sets = names.iter().map(|name| set(format!("{own}/{name}"), b"0123456789"));
@@ -104,21 +97,6 @@ impl Fixture<'_> {
                 PIPELINED,
                 vec![request(&set(own, &vec![b'x'; self.scale.count(bytes) as usize]))],
             ),
-            HeavyClient::ListWatches | HeavyClient::Disconnect => {
-                let watch = |name| (OpCode::Exists, watch_body(&format!("{tree}/{name}"), true));
-                let watches = Vec::from_iter(session.children(tree, false)?.into_iter().map(watch));
-                send_all(&mut session, &watches)?;
-                Box::new(move || {
-                    if matches!(heavy, HeavyClient::ListWatches) {
-                        ensure!(
-                            four_letter_word(address, "wchp")?.contains(tree),
-                            "no watch is listed"
-                        );
-                    }
-                    drop(session);
-                    Ok(0.0)
-                })
-            }
         })
     }
 }

@@ -11,14 +11,6 @@ use super::tool::Tool;
 use crate::row::TreeSpec;
 use crate::subject::Subject;
 
-/// Copies a log of `count` creates, without a snapshot of them, into `data_dir`.
-///
-/// # Errors
-/// Returns an error if the log cannot be built or copied.
-pub fn log(count: u32, data_dir: &Path) -> Result<()> {
-    copy(&log_of(count)?, data_dir)
-}
-
 /// Copies a snapshot of `count` znodes, without a log, into `data_dir`.
 ///
 /// # Errors

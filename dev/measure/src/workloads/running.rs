@@ -6,17 +6,18 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::{Child, Stdio};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use harness::ensemble::{Ensemble, Id, TIMEOUT};
+use harness::network::Network;
 use harness::processes::usage::Usage;
 use harness::processes::wait::wait_until;
 use harness::slow_disk::with_fsync_delay;
 use harness::{Runner, Server, Settings, ports};
 
-use super::overhead;
 use super::secure_port::SecurePort;
+use crate::gray::NO_DNS;
 use crate::java;
-use crate::row::{Section, Setup};
+use crate::row::Setup;
 use crate::subject::Subject;
 
 /// Returns the settings of a server for `setup` in `folder`.
@@ -27,12 +28,8 @@ pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     }
 
     settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
-    if matches!(setup.section, Section::Operations | Section::History) {
-        settings.lines.extend(overhead::metrics_lines());
-    }
-    if matches!(setup.section, Section::Operations | Section::History | Section::OldTrees) {
-        settings.lines.extend(overhead::admin_lines());
-        settings = settings.with_http_libraries();
+    if setup.is_routed {
+        settings.jvm.push(NO_DNS.into());
     }
     if setup.sync_delay_us > 0 {
         settings = with_fsync_delay(settings, setup.sync_delay_us);
@@ -75,6 +72,7 @@ impl RunningServer {
         setup: &Setup,
         folder: &Path,
         secure: Option<&SecurePort>,
+        network: Option<&Network>,
     ) -> Result<Self> {
         match subject.kind() {
             Some(kind) if setup.members > 1 => {
@@ -85,6 +83,10 @@ impl RunningServer {
                     let port = ports::free(1);
                     builder = builder.customize(move |id, it| with_observer_master(it, id, port));
                 }
+                if let Some(network) = network {
+                    builder = builder.network(network);
+                }
+
                 let ensemble = builder.folder(folder).settings(|it| settings(setup, it)).start()?;
                 let leader = ensemble.leader()?;
                 Ok(Self::Replicated(ensemble, leader))
@@ -115,12 +117,25 @@ impl RunningServer {
         }
     }
 
-    /// Returns the client address of a follower, if there is one.
-    pub fn follower(&self) -> Option<SocketAddr> {
+    /// Returns the client addresses of all servers. The leader comes first.
+    pub fn addresses(&self) -> Vec<SocketAddr> {
         match self {
-            Self::Replicated(ensemble, leader) => Some(ensemble.addr(ensemble.next(*leader))),
-            Self::Standalone(_) | Self::Null(_) => None,
+            Self::Replicated(ensemble, leader) => {
+                ensemble.socket_addrs(&ensemble.ids_from(*leader))
+            }
+            Self::Standalone(_) | Self::Null(_) => vec![self.address()],
         }
+    }
+
+    /// Checks that the member that led at the start still leads, if this is an ensemble.
+    ///
+    /// # Errors
+    /// Returns an error if another member leads, or none.
+    pub fn ensure_same_leader(&self) -> Result<()> {
+        if let Self::Replicated(ensemble, leader) = self {
+            ensure!(ensemble.leader()? == *leader, "the leader has changed");
+        }
+        Ok(())
     }
 
     /// Returns the resource usage of the server, or of the ensemble's leader.

@@ -58,11 +58,11 @@ impl Tool {
         command.into()
     }
 
-    /// Creates a tree. Returns its path and the report.
+    /// Creates a tree, and returns its path.
     ///
     /// # Errors
     /// Returns an error if the tool fails.
-    pub fn fill(&self, tree: TreeSpec) -> Result<(String, Value)> {
+    pub fn fill(&self, tree: TreeSpec) -> Result<String> {
         let mut command = self.command("fill");
         command.args(["-c", "32", "-p", "16", "--keys", &tree.keys.to_string()]);
         command.args(["--tree", tree.shape]);
@@ -70,8 +70,7 @@ impl Tool {
             command.args(["--value-bytes", &bytes.to_string()]);
         }
         let report = finish(command)?;
-        let path = report["path"].as_str().context("no path")?.to_owned();
-        Ok((path, report))
+        Ok(report["path"].as_str().context("no path")?.to_owned())
     }
 
     /// Runs a load on the tree at `path`, or on a small tree that the tool creates.
@@ -94,18 +93,6 @@ impl Tool {
         path: Option<&str>,
     ) -> Result<Value> {
         finish(self.with_load(self.command_for("load", servers), traffic, length, path))
-    }
-
-    /// Starts a load that runs until it is dropped, for an hour at most.
-    ///
-    /// # Errors
-    /// Returns an error if the tool does not start.
-    pub fn start_load(&self, traffic: &Traffic, path: Option<&str>) -> Result<BackgroundLoad> {
-        let length =
-            RunLength::Time { measured: Duration::from_secs(3600), warm_up: Duration::ZERO };
-        let mut command = self.with_load(self.command("load"), traffic, length, path);
-        let child = command.stderr(Stdio::inherit()).spawn();
-        Ok(BackgroundLoad(child.context("failed to start `rookeeper bench`")?))
     }
 
     fn with_load(
@@ -137,17 +124,6 @@ impl Tool {
         command
     }
 
-    /// Runs a low-rate client that sends `per_second` gets on a fixed schedule.
-    ///
-    /// # Errors
-    /// Returns an error if the tool fails.
-    pub fn low_rate_client(&self, per_second: u32, length: Duration) -> Result<Value> {
-        let mut command = self.command("load");
-        command.args(["-c", "4", "--keys", "100", "--rate", &per_second.to_string()]);
-        command.args(["--seconds", &length.as_secs_f64().to_string(), "--warm-up", "0.5"]);
-        finish(command)
-    }
-
     /// Runs any subcommand of the tool and returns its report.
     ///
     /// # Errors
@@ -173,29 +149,6 @@ impl Tool {
         let held = HeldResources { child, stdin: Some(stdin), stdout };
         ensure!(line.trim() == "ready", "{name} is not ready: {line}");
         Ok(held)
-    }
-}
-
-/// A running load. Dropping this kills the tool.
-#[derive(Debug)]
-pub struct BackgroundLoad(Child);
-
-impl BackgroundLoad {
-    /// Checks that the load has not ended.
-    ///
-    /// # Errors
-    /// Returns an error if the tool has exited.
-    pub fn ensure_running(&mut self) -> Result<()> {
-        ensure!(self.0.try_wait()?.is_none(), "the load ended early");
-        Ok(())
-    }
-}
-
-impl Drop for BackgroundLoad {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }
 

@@ -27,7 +27,7 @@ const GENERAL_LOAD: Traffic = Traffic {
 /// How a workload gets a warm JVM.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WarmUp {
-    /// It measures a start or a size.
+    /// It measures a start or a size, or has a warm-up of its own.
     None,
     /// It is repeated, and its last run counts.
     Repeat,
@@ -38,42 +38,25 @@ pub(super) enum WarmUp {
 impl WarmUp {
     pub(super) fn of(work: &Work) -> WarmUp {
         match work {
-            Work::Fill
+            Work::Memory
             | Work::SmallestHeap(_)
             | Work::IdleSessions(_)
             | Work::Watches(_)
             | Work::Start(_)
             | Work::StartPerZnode { .. }
-            | Work::Size
-            | Work::Growth
-            | Work::Trial(_) => WarmUp::None,
+            | Work::Cloud => WarmUp::None,
             Work::Load(_)
-            | Work::LoadWithCpu(_)
-            | Work::LoadOnFollower(_)
             | Work::DeepLoad(_)
             | Work::Application { .. }
-            | Work::Interference(_)
-            | Work::Cpu(..)
             | Work::CreateAndList(_)
             | Work::FanOut(_)
             | Work::Reconnect { .. }
-            | Work::Isolation(..) => WarmUp::Repeat,
-            Work::SessionFailover(_)
-            | Work::Failover(_)
-            | Work::Rejoin(..)
+            | Work::Isolation(_) => WarmUp::Repeat,
+            Work::Failover
             | Work::IdleCpu
-            | Work::CpuByThreads(..)
-            | Work::Steady(..)
-            | Work::BadClients(_)
-            | Work::Burst(_)
             | Work::LeaderCost(..)
-            | Work::Snapshots(_)
-            | Work::Waiters(_)
-            | Work::Instances(_)
             | Work::ConsoleDirectory
-            | Work::Overhead(..)
-            | Work::History(..)
-            | Work::OldTree(_) => WarmUp::Before,
+            | Work::History(..) => WarmUp::Before,
         }
     }
 }
