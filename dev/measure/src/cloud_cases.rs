@@ -16,7 +16,7 @@ pub struct Place {
 }
 
 pub const REGIONS: Place = Place { name: "regions, 40 ms", round_trip: Duration::from_millis(40) };
-const ZONES: Place = Place { name: "zones, 1 ms", round_trip: Duration::from_millis(1) };
+pub const ZONES: Place = Place { name: "zones, 1 ms", round_trip: Duration::from_millis(1) };
 const ONE_ZONE: Place = Place { name: "one zone", round_trip: Duration::ZERO };
 
 /// What a client does. All but the first use a follower.

@@ -1,11 +1,12 @@
 //! The program behind `cargo xtask bench`. It benchmarks Rookeeper, Apache ZooKeeper and a null
 //! server in alternation, with load from `rookeeper bench`.
 //!
-//! [`rows::ROWS`] defines what is measured, [`workloads`] implements it, and a [`Plan`] runs it.
+//! [`rows::all`] defines what is measured, [`workloads`] implements it, and a [`Plan`] runs it.
 //! Each round is recorded at once under `target/`, and [`page`] publishes the records.
 
 // What is measured.
 mod cloud_cases;
+mod grid;
 mod java;
 mod published;
 mod row;
@@ -38,7 +39,6 @@ use harness::{process, workspace};
 use crate::plan::Plan;
 use crate::record::RecordStore;
 use crate::row::Section;
-use crate::rows::ROWS;
 use crate::subject::Subject;
 
 const FETCH_DEADLINE: Duration = Duration::from_secs(3600);
@@ -142,7 +142,7 @@ fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
     let is_published = arguments.rows.is_empty() && !arguments.targets && section.is_none();
     let rows = match section {
         Some(section) => {
-            let rows = ROWS.iter().filter(|row| row.setup.section == section);
+            let rows = rows::all().filter(|row| row.setup.section == section);
             rows.map(|row| row.id.to_owned()).collect()
         }
         None if arguments.targets => targets::rows().map(str::to_owned).collect(),
@@ -179,7 +179,7 @@ fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
 }
 
 fn list_rows() {
-    for row in ROWS {
+    for row in rows::all() {
         println!("{:<16} {} ({}; {} rounds)", row.id, row.title, row.setup.name, row.setup.rounds);
     }
     for scenario in gray::SCENARIOS {

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::record::{Measurements, Record};
 use crate::recorder::Recorder;
 use crate::row::{Row, Setup};
-use crate::rows::ROWS;
+use crate::rows;
 use crate::steal::{self, Attempt};
 use crate::subject::Subject;
 use crate::summary::{self, Summary};
@@ -46,12 +46,12 @@ impl Plan {
     /// # Errors
     /// Returns an error if a row id is unknown.
     pub fn setups(&self) -> Result<Vec<(&'static Setup, Vec<&'static Row>)>> {
-        if let Some(unknown) = self.rows.iter().find(|id| !ROWS.iter().any(|row| row.id == **id)) {
+        if let Some(unknown) = self.rows.iter().find(|id| rows::find(id).is_none()) {
             bail!("unknown row {unknown}; --list shows all rows");
         }
         let wanted = |row: &&Row| self.rows.is_empty() || self.rows.iter().any(|id| id == row.id);
         let mut groups: Vec<(&Setup, Vec<&Row>)> = Vec::new();
-        for row in ROWS.iter().filter(wanted) {
+        for row in rows::all().filter(wanted) {
             match groups.last_mut() {
                 Some((setup, rows)) if *setup == row.setup => rows.push(row),
                 _ => groups.push((row.setup, vec![row])),
@@ -262,6 +262,6 @@ mod tests {
         assert_eq!(ids, [vec!["T3"], vec!["R4", "W3"]]);
         assert!(plan(&["R9"]).setups().unwrap_err().to_string().contains("R9"));
         let all: usize = plan(&[]).setups().unwrap().iter().map(|(_, rows)| rows.len()).sum();
-        assert_eq!(all, ROWS.len());
+        assert_eq!(all, rows::all().count());
     }
 }

@@ -1,7 +1,8 @@
 //! The rows that the benchmark's pages show.
 
+use crate::grid;
 use crate::row::{Row, Section, Work};
-use crate::rows::ROWS;
+use crate::rows;
 
 /// A row of the first table.
 pub struct Entry {
@@ -56,16 +57,17 @@ pub const ISOLATION: &[&str] =
 
 /// Returns the number of rounds that `--published` measures of a row.
 pub fn rounds(row: &Row) -> u32 {
-    let others = if row.setup.section == Section::Cloud { row.setup.rounds } else { 1 };
+    let is_close = matches!(row.setup.section, Section::Cloud | Section::Grid);
+    let others = if is_close { row.setup.rounds } else { 1 };
     TABLE.iter().find(|it| it.id == row.id).map_or(others, |it| it.rounds)
 }
 
 pub fn leader_cost_ids() -> impl Iterator<Item = &'static str> {
-    ROWS.iter().filter(|row| matches!(row.work, Work::LeaderCost(..))).map(|row| row.id)
+    rows::all().filter(|row| matches!(row.work, Work::LeaderCost(..))).map(|row| row.id)
 }
 
 /// Returns the ids of all rows of the pages, except for the gray failures.
 pub fn ids() -> impl Iterator<Item = &'static str> {
-    let main = TABLE.iter().map(|it| it.id).chain([CLOUD]);
+    let main = TABLE.iter().map(|it| it.id).chain([CLOUD]).chain(grid::ids());
     main.chain(leader_cost_ids()).chain(ISOLATION.iter().copied())
 }

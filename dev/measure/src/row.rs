@@ -1,5 +1,6 @@
 //! Declarative definitions of benchmark rows.
 
+use crate::grid::Cell;
 use crate::subject::Subject;
 
 /// A benchmark row: a workload and its metrics.
@@ -49,6 +50,8 @@ pub struct Setup {
     pub section: Section,
     /// True if the members have a network of their own, which can delay their packets.
     pub is_routed: bool,
+    /// True if a JVM gets a general load after its start, because a row is too light to warm it.
+    pub has_light_rows: bool,
 }
 
 /// A group of rows that share the columns of a table.
@@ -61,6 +64,8 @@ pub enum Section {
     Applications,
     /// Latencies with cloud disks, between zones and between regions.
     Cloud,
+    /// Sets of each size, on each disk and link, in each shape of load.
+    Grid,
     /// Loads over TLS.
     Tls,
     /// A light client beside a heavy one.
@@ -156,6 +161,8 @@ pub enum Work {
     History(Traffic, u64),
     /// Measures the latencies of [`crate::cloud_cases`].
     Cloud,
+    /// Measures a cell of the grid.
+    Grid(Cell),
     /// Measures a light client's latency beside a heavy client.
     Isolation(HeavyClient),
 }

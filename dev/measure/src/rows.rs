@@ -1,6 +1,5 @@
 //! The benchmark rows.
 
-use crate::cloud_cases;
 use crate::row::HeavyClient::{CreateAndList, LargeSets, Multis};
 use crate::row::Unit::{Bytes, Count, FewMicroseconds, Microseconds, PerSecond, Seconds, Share};
 use crate::row::{HeavyClient, Metric, Row, Setup, Traffic, Unit, Work};
@@ -10,6 +9,7 @@ use crate::setups::{
     START_SNAPSHOT, TEN_KILOBYTES, THOUSAND, THREE, TLS, TWENTY_MILLION, VOTERS_3, VOTERS_5,
     VOTERS_7,
 };
+use crate::{cloud_cases, grid};
 
 const fn traffic(mix: &'static str, connections: u32, outstanding: u32) -> Traffic {
     Traffic { mix, connections, outstanding, multi_size: 1000 }
@@ -91,9 +91,18 @@ const fn isolation(id: &'static str, title: &'static str, heavy: HeavyClient) ->
     row(id, title, &ISOLATION, Work::Isolation(heavy), LIGHT_CLIENT)
 }
 
-/// All rows. Rows with the same setup must be adjacent. In a title, 32×16 means 32 connections with
-/// 16 requests in flight each.
-pub static ROWS: &[Row] = &[
+/// Returns all rows. Those with the same setup are adjacent.
+pub fn all() -> impl Iterator<Item = &'static Row> {
+    ROWS.iter().chain(grid::ROWS)
+}
+
+/// Returns the row with this id.
+pub fn find(id: &str) -> Option<&'static Row> {
+    all().find(|row| row.id == id)
+}
+
+/// The rows outside the grid. In a title, 32×16 means 32 connections with 16 requests in flight each.
+static ROWS: &[Row] = &[
     load("R4", "get 32×16", &MILLION, traffic(GET, 32, 16)),
     load("W1", "set 1×1", &MILLION, traffic(SET, 1, 1)),
     load("W2", "set 32×1", &MILLION, traffic(SET, 32, 1)),
@@ -242,14 +251,14 @@ mod tests {
 
     #[test]
     fn ids_are_unique() {
-        let ids: HashSet<_> = ROWS.iter().map(|row| row.id).collect();
-        assert_eq!(ids.len(), ROWS.len());
+        let ids: HashSet<_> = all().map(|row| row.id).collect();
+        assert_eq!(ids.len(), all().count());
     }
 
     #[test]
     fn rows_of_a_setup_are_adjacent() {
         let mut seen: Vec<&str> = Vec::new();
-        for row in ROWS {
+        for row in all() {
             if seen.last() != Some(&row.setup.name) {
                 assert!(!seen.contains(&row.setup.name), "{}", row.id);
                 seen.push(row.setup.name);

@@ -21,6 +21,7 @@ const EMPTY: Setup = Setup {
     rounds: 5,
     section: Section::Main,
     is_routed: false,
+    has_light_rows: false,
 };
 
 const fn flat(keys: u32, value_bytes: u32) -> Option<TreeSpec> {
@@ -119,6 +120,7 @@ pub static CLOUD: Setup = Setup {
     rounds: 3,
     section: Section::Cloud,
     is_routed: true,
+    has_light_rows: true,
     ..THREE
 };
 pub static ISOLATION: Setup = Setup {
@@ -129,6 +131,23 @@ pub static ISOLATION: Setup = Setup {
     rounds: 3,
     section: Section::Isolation,
     ..EMPTY
+};
+
+pub static GRID_0_MS: Setup =
+    Setup { name: "one server, for the grid", rounds: 3, section: Section::Grid, ..EMPTY };
+pub static GRID_10_MS: Setup = Setup {
+    name: "one server, 10 ms added to each fsync",
+    sync_delay_us: 10_000,
+    has_light_rows: true,
+    ..GRID_0_MS
+};
+pub static GRID_30_MS: Setup =
+    Setup { name: "one server, 30 ms added to each fsync", sync_delay_us: 30_000, ..GRID_10_MS };
+pub static GRID_ENSEMBLE: Setup = Setup {
+    name: "three servers, 2 ms added to each fsync, long links",
+    lines: &[],
+    section: Section::Grid,
+    ..CLOUD
 };
 
 pub static VOTERS_3: Setup = Setup {

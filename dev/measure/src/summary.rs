@@ -138,11 +138,13 @@ impl Summary {
         format!("{sign}{bold}{median}×{bold}{range}")
     }
 
-    fn title(&self) -> String {
+    /// Returns the row's title, with a mark if a round was disturbed.
+    pub fn title(&self) -> String {
         steal::marked(self.row.title, self.records.iter().map(|it| it.stolen))
     }
 
-    fn rounds(&self) -> usize {
+    /// Returns the number of rounds in which Rookeeper has a value.
+    pub fn rounds(&self) -> usize {
         self.values(Subject::Rookeeper).len()
     }
 }
@@ -156,6 +158,7 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
             let columns = ["Apache ZooKeeper", "Rookeeper", "ratio", "null server"];
             format_table(&columns, Summary::comparison_cells, summaries)
         }
+        Section::Grid => comparison_table(summaries),
         Section::Cloud => cloud_table(summaries),
         Section::Isolation => isolation_table(summaries),
         Section::GrayFailures => unreachable!("no setup belongs to this section"),

@@ -1,12 +1,13 @@
 //! The performance targets, and the table that compares a run with them.
 
-use crate::subject::Subject::{Java, Null, Rookeeper};
+use crate::grid;
+use crate::subject::Subject::{Null, Rookeeper};
 use crate::summary::Summary;
 
 /// What the median of a row's first metric has to reach.
 #[derive(Debug, Clone, Copy)]
 enum Target {
-    /// Better than Apache ZooKeeper's median by at least this factor.
+    /// Better than Apache ZooKeeper by at least this factor, in the median round.
     TimesJava(f64),
     /// At least this percentage of the null server's median.
     PercentOfNull(f64),
@@ -14,7 +15,7 @@ enum Target {
     AtMost(f64),
 }
 
-/// The rows that have a target.
+/// The rows outside the grid that have a target.
 const TARGETS: &[(&str, Target)] = &[
     ("W2-2ms", Target::PercentOfNull(85.0)),
     ("W3-2ms", Target::PercentOfNull(85.0)),
@@ -38,20 +39,25 @@ const TARGETS: &[(&str, Target)] = &[
     ("T3", Target::AtMost(1.2)),
 ];
 
+fn all() -> impl Iterator<Item = (&'static str, Target)> {
+    let cells = grid::ids().map(|id| (id, Target::TimesJava(grid::RATIO_MIN)));
+    TARGETS.iter().copied().chain(cells)
+}
+
 /// Returns the ids of the rows that have a target.
 pub fn rows() -> impl Iterator<Item = &'static str> {
-    TARGETS.iter().map(|&(id, _)| id)
+    all().map(|(id, _)| id)
 }
 
 /// Formats a Markdown table of the targets that `summaries` cover, if there are any.
 pub fn table(summaries: &[Summary]) -> Option<String> {
-    let line = |&(id, target): &(&str, Target)| {
+    let line = |(id, target): (&str, Target)| {
         let summary = summaries.iter().find(|it| it.row.id == id)?;
         let (goal, measured, is_met) = target.compare(summary)?;
         let verdict = if is_met { "met" } else { "missed" };
         Some(format!("| {id} | {} | {goal} | {measured} | {verdict} |\n", summary.row.title))
     };
-    let lines: String = TARGETS.iter().filter_map(line).collect();
+    let lines: String = all().filter_map(line).collect();
     let head = "| row | workload | target | measured | result |\n|---|---|---|--:|---|\n";
     (!lines.is_empty()).then(|| format!("{head}{lines}"))
 }
@@ -62,9 +68,7 @@ impl Target {
         let ours = summary.median(Rookeeper)?;
         Some(match self {
             Self::TimesJava(goal) => {
-                let java = summary.median(Java)?;
-                let ratio =
-                    if summary.metric.unit.more_is_better() { ours / java } else { java / ours };
+                let ratio = summary.ratio()?.median;
                 (format!("{goal}× Apache ZooKeeper"), format!("{ratio:.2}×"), ratio >= goal)
             }
             Self::PercentOfNull(goal) => {
@@ -80,11 +84,12 @@ impl Target {
 mod tests {
     use super::*;
     use crate::record::Record;
-    use crate::rows::ROWS;
+    use crate::rows;
+    use crate::subject::Subject::Java;
 
     /// Summarizes one round of a row, in which each of the row's servers has a fixed value.
     fn summary(id: &str) -> Summary {
-        let row = ROWS.iter().find(|row| row.id == id).unwrap();
+        let row = rows::find(id).unwrap();
         let metric = row.metrics[0];
         let values = [(Java, 1.0), (Rookeeper, 8.7), (Null, 10.0)];
         let measured = values.into_iter().filter(|it| row.setup.subjects.contains(&it.0));
@@ -99,12 +104,14 @@ mod tests {
     #[test]
     fn each_target_has_a_row_with_the_servers_that_it_compares() {
         let table = table(&Vec::from_iter(rows().map(summary))).unwrap();
-        assert_eq!(table.lines().count(), 2 + TARGETS.len());
+        assert_eq!(table.lines().count(), 2 + all().count());
         for line in [
             "| 85% of the null server | 87.0% | met |",
             "| 90% of the null server | 87.0% | missed |",
             "| 6× Apache ZooKeeper | 8.70× | met |",
             "| 5× Apache ZooKeeper | 0.11× | missed |",
+            "| 0.9× Apache ZooKeeper | 8.70× | met |",
+            "| 0.9× Apache ZooKeeper | 0.11× | missed |",
             "| at most 1.2× | 8.70× | missed |",
         ] {
             assert!(table.contains(line), "{line}\n{table}");

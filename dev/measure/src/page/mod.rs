@@ -1,4 +1,4 @@
-//! Generates `docs/benchmarks.md`, its plot, and `docs/benchmarks/ensembles.md` from the records.
+//! Generates `docs/benchmarks.md`, its plots, and `docs/benchmarks/ensembles.md` from the records.
 
 mod origin;
 mod plot;
@@ -11,13 +11,13 @@ use anyhow::{Context, Result, ensure};
 
 use crate::record::{Record, RecordStore};
 use crate::row::Section;
-use crate::rows::ROWS;
+use crate::rows;
 use crate::subject::Subject::{Java, Null, Rookeeper};
 use crate::summary::{self, Summary};
-use crate::{gray, published};
+use crate::{gray, grid, published};
 
-/// Writes the main page and its plot below `docs`. Returns the ids of the rows without records,
-/// which the page names as not measured.
+/// Writes the main page and its plots below `docs`. Returns the ids of the rows without records.
+/// The page names those of its first table as not measured, and has the grid only if it is complete.
 ///
 /// # Errors
 /// Returns an error, and writes nothing, if one of the page's tables would be empty.
@@ -35,18 +35,51 @@ pub fn write_main(docs: &Path, store: &RecordStore) -> Result<Vec<&'static str>>
         table += &format!("\nNot measured yet: {titles}.\n");
     }
 
+    let mut cells = summarize_rows(grid::ids(), store)?;
+    let mut missing = Vec::from_iter(missing.iter().map(|row| row.id));
+    missing.extend(cells.iter().filter(|it| !is_measured(it)).map(|it| it.row.id));
+    if !cells.iter().all(is_measured) {
+        cells.clear();
+    }
+
     let rows = per_row(&main).chain(per_row(&cloud));
-    let records = Vec::from_iter(rows.flat_map(|it| named(it.row.title, it)));
+    let mut records = Vec::from_iter(rows.flat_map(|it| named(it.row.title, it)));
+    records.extend(cells.iter().flat_map(|it| named("The grid", it)));
     let page = include_str!("main.md")
         .replace("{table}", &table)
         .replace("{cloud}", &summary::table(Section::Cloud, &cloud))
+        .replace("{grid}", &grid_section(&cells))
         .replace("{origin}", &origin::describe(&records))
         .replace("{flags}", &java_flags(&records));
 
     fs::create_dir_all(docs.join("benchmarks"))?;
     fs::write(docs.join("benchmarks/ratios.svg"), plot::ratios(per_row(&main))?)?;
+    if !cells.is_empty() {
+        fs::write(docs.join("benchmarks/grid.svg"), plot::grid(&cells)?)?;
+    }
     fs::write(docs.join("benchmarks.md"), page)?;
-    Ok(missing.iter().map(|row| row.id).collect())
+    Ok(missing)
+}
+
+/// Returns the section on the grid, which is empty without cells.
+fn grid_section(cells: &[Summary]) -> String {
+    let Some(rounds) = cells.iter().map(Summary::rounds).min() else { return String::new() };
+
+    let is_met = |it: &Summary| {
+        !it.has_failed(Rookeeper) && it.ratio().is_some_and(|it| it.median >= grid::RATIO_MIN)
+    };
+    let missed = Vec::from_iter(cells.iter().filter(|it| !is_met(it)).cloned());
+
+    let mut verdict = format!(
+        "The vertical line is the target of {}×, which {} of {} cells reach. Rounds per cell: at least {rounds}.",
+        grid::RATIO_MIN,
+        cells.len() - missed.len(),
+        cells.len(),
+    );
+    if !missed.is_empty() {
+        verdict += &format!("\nThese cells do not:\n\n{}", summary::comparison_table(&missed));
+    }
+    include_str!("grid.md").replace("{verdict}", verdict.trim_end())
 }
 
 /// Writes the page on larger ensembles, isolation and gray failures below `docs`.
@@ -98,7 +131,7 @@ fn summarize<'a>(
     store: &RecordStore,
 ) -> Result<Vec<Summary>> {
     let summary = |(id, key)| {
-        let row = ROWS.iter().find(|row| row.id == id)?;
+        let row = rows::find(id)?;
         let mut summary = Summary::of(row, *row.metrics.iter().find(|it| it.key == key)?, store);
         // An interrupted run can leave a round that only Apache ZooKeeper has.
         let ours = summary.records.iter().filter(|it| it.subject == Rookeeper);
@@ -115,7 +148,7 @@ fn summarize_rows<'a>(
     ids: impl IntoIterator<Item = &'a str>,
     store: &RecordStore,
 ) -> Result<Vec<Summary>> {
-    let rows = ids.into_iter().flat_map(|id| ROWS.iter().filter(move |row| row.id == id));
+    let rows = ids.into_iter().filter_map(rows::find);
     summarize(rows.flat_map(|row| row.metrics.iter().map(|it| (row.id, it.key))), store)
 }
 
@@ -197,7 +230,7 @@ mod tests {
 
     fn record(id: &str, subject: Subject, round: u32) -> Record {
         let value = if subject == Java { 100.0 } else { 800.0 };
-        let metrics = ROWS.iter().find(|row| row.id == id).unwrap().metrics;
+        let metrics = rows::find(id).unwrap().metrics;
         let figures = metrics.iter().map(|it| (it.key.into(), value)).collect();
         let version = (subject == Java).then(|| "-Done -Dtwo".into());
         Record { subject, version, figures, ..Record::example(id, round, "abc") }
@@ -212,6 +245,21 @@ mod tests {
             "| 5 voters | 800 µs | 800 B | 800 µs | 800 B | 1 |",
             "```\n-Done\n-Dtwo\n```",
         ]);
+    }
+
+    #[test]
+    fn the_grid_names_its_missed_cells_and_appears_only_when_complete() {
+        let mut docs = Docs::after(3);
+        docs.assert_once(&[
+            "which 13 of 16 cells reach. Rounds per cell: at least 3.",
+            "| regions, 2 ms, 500 kB, 10/s | mean latency | 0.10 ms | 0.80 ms | **0.1×** | 3 |",
+        ]);
+        let chart = fs::read_to_string(docs.folder.path().join("benchmarks/grid.svg")).unwrap();
+        assert!(grid::ROWS.iter().all(|row| chart.contains(row.title)), "{chart}");
+
+        docs.add(Record { commit: "123".into(), ..record("G5", Java, 0) });
+        assert_eq!(write_main(docs.folder.path(), &docs.store).unwrap(), ["G5"]);
+        assert!(!docs.page().unwrap().contains("grid"));
     }
 
     #[test]

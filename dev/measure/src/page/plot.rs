@@ -4,6 +4,7 @@ use anyhow::Result;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 
+use crate::grid::RATIO_MIN;
 use crate::summary::{Spread, Summary};
 
 const TITLE: &str = "Improvement over a tuned Apache ZooKeeper";
@@ -14,17 +15,27 @@ const BAR_HEIGHT: u32 = 20;
 const LABELS_WIDTH: u32 = 400;
 const TICKS: [f64; 9] = [0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0, 100.0];
 const GRID: RGBColor = RGBColor(0xe0, 0xdc, 0xd6);
+const TARGET: RGBColor = RGBColor(0x1f, 0x5f, 0xa8);
 const BAR: RGBColor = RGBColor(0xb7, 0x41, 0x0e);
 
 /// Plots each summary's ratio: the median as a bar, and the range over all rounds as a line.
 pub fn ratios<'a>(summaries: impl Iterator<Item = &'a Summary>) -> Result<String> {
-    let bar = |it: &Summary| Some((format!("{}: {}", it.row.title, it.metric.name), it.ratio()?));
+    plot(summaries, None)
+}
+
+/// Plots the ratios of the grid's cells, with a vertical line at their target.
+pub fn grid(cells: &[Summary]) -> Result<String> {
+    plot(cells.iter(), Some(RATIO_MIN))
+}
+
+fn plot<'a>(summaries: impl Iterator<Item = &'a Summary>, target: Option<f64>) -> Result<String> {
+    let bar = |it: &Summary| Some((format!("{}: {}", it.title(), it.metric.name), it.ratio()?));
     let mut svg = String::new();
-    draw(&Vec::from_iter(summaries.filter_map(bar)), &mut svg)?;
+    draw(&Vec::from_iter(summaries.filter_map(bar)), target, &mut svg)?;
     Ok(svg)
 }
 
-fn draw(bars: &[(String, Spread)], svg: &mut String) -> Result<()> {
+fn draw(bars: &[(String, Spread)], target: Option<f64>, svg: &mut String) -> Result<()> {
     let (min, max) =
         bars.iter().fold((1.0, 1.0), |(min, max), (_, it)| (it.min.min(min), it.max.max(max)));
     let range = min / 1.2..max * 1.2;
@@ -49,6 +60,11 @@ fn draw(bars: &[(String, Spread)], svg: &mut String) -> Result<()> {
         chart.draw_series([PathElement::new([(ratio.min, y), (ratio.max, y)], BLACK)])?;
         let (x, y) = chart.backend_coord(&(range.start, y));
         root.draw_text(label, &font, (x - 6, y))?;
+    }
+
+    if let Some(target) = target {
+        let ends = [(target, -0.5), (target, bars.len() as f64 - 0.5)];
+        chart.draw_series([PathElement::new(ends, TARGET)])?;
     }
     Ok(root.present()?)
 }

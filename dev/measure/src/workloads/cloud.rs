@@ -21,11 +21,8 @@ use crate::row::TreeSpec;
 const SMALL_VALUES: TreeSpec = TreeSpec { keys: 1000, shape: "flat", value_bytes: Some(100) };
 const LARGE_VALUES: TreeSpec = TreeSpec { keys: 10, shape: "flat", value_bytes: Some(100_000) };
 
-/// The most requests in flight of an open loop. Only a server that falls behind reaches it.
-const OUTSTANDING_MAX: &str = "4000";
-
 /// After this time without traffic, TCP starts slowly again.
-const IDLE_TIME: Duration = Duration::from_secs(2);
+pub(super) const IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// How often the pipeline is sent.
 const PIPELINES: usize = 11;
@@ -45,10 +42,7 @@ impl Fixture<'_> {
     /// Measures all cases.
     pub(super) fn cloud_latencies(&self) -> Result<Measurements> {
         let cloud = Cloud::prepare(self)?;
-
         let jvms = self.jvms();
-        self.set_round_trip(Duration::ZERO);
-        jvms.warm_up(&cloud.tool, &self.running.connect_string(), self.scale)?;
 
         let mut found = Measurements::new();
         for case in CASES {
@@ -91,7 +85,7 @@ impl<'a> Cloud<'a> {
         }
     }
 
-    /// Runs one session on a fixed schedule. Its start counts, because users have bursts too.
+    /// Returns a statistic of the latency of one session on a fixed schedule.
     fn open_loop(
         &self,
         member: usize,
@@ -101,14 +95,10 @@ impl<'a> Cloud<'a> {
         statistic: &str,
     ) -> Result<f64> {
         // Even the smallest scale must span several round trips.
-        let seconds = self.scale.measured.as_secs_f64().max(1.0);
-        let arguments = format!(
-            "--at {tree} --mix {mix} --rate {per_second} -p {OUTSTANDING_MAX} --seconds {seconds} \
-             --warm-up 0"
-        );
+        let length = self.scale.measured.max(Duration::from_secs(1));
 
         let tool = Tool { address: self.members[member], ..self.tool.clone() };
-        let report = tool.run("load", &Vec::from_iter(arguments.split(' ')))?;
+        let report = tool.open_loop(tree, mix, per_second, length)?;
         number(&report, &["latency_us", statistic])
     }
 

@@ -72,6 +72,11 @@ impl<'a> Fixture<'a> {
         if let (Some(tree), true) = (setup.tree, subject != Subject::Null) {
             fixture.tree = Some(fixture.fill(tree)?);
         }
+
+        if setup.has_light_rows {
+            fixture.set_round_trip(Duration::ZERO);
+            fixture.warm_up()?;
+        }
         Ok(fixture)
     }
 
@@ -105,15 +110,16 @@ impl<'a> Fixture<'a> {
     /// # Errors
     /// Returns an error if a server or the tool fails.
     pub fn work(&mut self, work: &Work) -> Result<Measurements> {
-        let jvms = self.jvms();
         match WarmUp::of(work) {
-            WarmUp::Repeat => return jvms.repeat_until_warm(|| self.run(work)),
-            WarmUp::Before => {
-                jvms.warm_up(&self.tool(), &self.running.connect_string(), self.scale)?;
-            }
+            WarmUp::Repeat => return self.jvms().repeat_until_warm(|| self.run(work)),
+            WarmUp::Before => self.warm_up()?,
             WarmUp::None => {}
         }
         self.run(work)
+    }
+
+    fn warm_up(&self) -> Result<()> {
+        self.jvms().warm_up(&self.tool(), &self.running.connect_string(), self.scale)
     }
 
     pub(super) fn jvms(&self) -> Jvms {
@@ -139,6 +145,7 @@ impl<'a> Fixture<'a> {
             Work::CreateAndList(count) => self.create_and_list(*count),
             Work::Start(count) => self.start(*count),
             Work::StartPerZnode { small, large } => self.start_per_znode(*small, *large),
+            Work::Grid(cell) => self.grid_cell(cell),
             Work::Cloud => self.cloud_latencies(),
             Work::ConsoleDirectory => {
                 let path = self.path().context("the setup has no tree")?;

@@ -14,6 +14,7 @@ mod console;
 mod failover;
 mod fixture;
 mod footprint;
+mod grid;
 mod history;
 mod isolation;
 mod listing;

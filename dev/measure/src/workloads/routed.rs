@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{Fixture, Scale};
 use crate::record::Measurements;
 use crate::row::{Row, Setup};
-use crate::rows::ROWS;
+use crate::rows;
 use crate::subject::Subject;
 
 /// The measurements of a row, or its error. The first reply follows the start, and is empty.
@@ -88,7 +88,7 @@ impl Drop for Router {
 /// Returns an error if `argument` is malformed, or a row is unknown.
 pub fn serve(argument: &str) -> Result<()> {
     let Launch { setup, subject, folder, is_smoke } = serde_json::from_str(argument)?;
-    let setup = ROWS.iter().map(|row| row.setup).find(|it| it.name == setup).context(setup)?;
+    let setup = rows::all().map(|row| row.setup).find(|it| it.name == setup).context(setup)?;
     let scale = if is_smoke { &Scale::SMOKE } else { &Scale::FULL };
 
     let mut fixture = match Fixture::set_up(setup, subject, scale, &folder) {
@@ -99,7 +99,7 @@ pub fn serve(argument: &str) -> Result<()> {
 
     for id in io::stdin().lines() {
         let id = id?;
-        let row = ROWS.iter().find(|row| row.id == id).context(id)?;
+        let row = rows::find(&id).context(id)?;
         reply(fixture.work(&row.work))?;
     }
     Ok(())

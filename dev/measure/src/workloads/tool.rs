@@ -16,6 +16,9 @@ use crate::subject::Subject;
 /// Reply timeout in seconds, long enough for garbage collection of a large heap.
 const TIMEOUT_S: &str = "120";
 
+/// The most requests in flight of an open loop. Only a server that falls behind reaches it.
+const OUTSTANDING_MAX: &str = "4000";
+
 /// The benchmark tool, configured for one server.
 #[derive(Debug, Clone)]
 pub struct Tool {
@@ -93,6 +96,27 @@ impl Tool {
         path: Option<&str>,
     ) -> Result<Value> {
         finish(self.with_load(self.command_for("load", servers), traffic, length, path))
+    }
+
+    /// Runs one session on a fixed schedule. Its start counts, because users have bursts too.
+    ///
+    /// # Errors
+    /// Returns an error if the tool fails, or could not send a request, whose wait would be missing.
+    pub fn open_loop(
+        &self,
+        path: &str,
+        mix: &str,
+        per_second: u32,
+        length: Duration,
+    ) -> Result<Value> {
+        let mut command = self.command("load");
+        command.args(["--at", path, "--mix", mix, "-p", OUTSTANDING_MAX]);
+        command.args(["--rate", &per_second.to_string()]);
+        command.args(["--seconds", &length.as_secs_f64().to_string(), "--warm-up", "0"]);
+
+        let report = finish(command)?;
+        ensure!(report["missed"] == 0, "{} requests were never sent", report["missed"]);
+        Ok(report)
     }
 
     fn with_load(

@@ -44,7 +44,8 @@ impl WarmUp {
             | Work::Watches(_)
             | Work::Start(_)
             | Work::StartPerZnode { .. }
-            | Work::Cloud => WarmUp::None,
+            | Work::Cloud
+            | Work::Grid(_) => WarmUp::None,
             Work::Load(_)
             | Work::DeepLoad(_)
             | Work::Application { .. }
