@@ -132,7 +132,7 @@ fn run() -> Result<()> {
         fetch()?;
         workspace::use_release_build()?;
         let rounds = arguments.rounds.unwrap_or(1);
-        return gray::run(&scenarios, rounds, arguments.smoke, &mut repeat_budget);
+        return gray::run(&scenarios, 0..rounds, arguments.smoke, &mut repeat_budget);
     }
     measure_rows(arguments, repeat_budget)
 }

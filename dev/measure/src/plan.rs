@@ -1,5 +1,6 @@
 //! Runs the selected rows round by round, and records the results.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -7,9 +8,10 @@ use anyhow::{Context, Result, bail, ensure};
 use harness::{process, workspace};
 use tempfile::TempDir;
 
-use crate::record::{Measurements, Record};
+use crate::gray::Scenario;
+use crate::record::{self, Measurements, Record, RecordStore};
 use crate::recorder::Recorder;
-use crate::row::{Row, Setup};
+use crate::row::{HeavyClient, Row, Setup, Unit, Work};
 use crate::rows;
 use crate::steal::{self, Attempt};
 use crate::subject::Subject;
@@ -64,18 +66,19 @@ impl Plan {
     }
 
     /// Returns the steps by round, so that an interrupted run covers as many rows as possible.
+    /// The results in `store` can add later rounds.
     ///
     /// # Errors
     /// Returns an error if a row id is unknown.
-    pub fn steps(&self) -> Result<Vec<Step>> {
+    pub fn steps(&self, store: &RecordStore) -> Result<Vec<Step>> {
         let mut steps = Vec::new();
         for (setup, rows) in self.setups()? {
-            let rounds = 0..rows.iter().map(|row| self.rounds_of(row)).max().unwrap_or(0);
+            let rounds = 0..rows.iter().map(|row| self.rounds_of(row, store)).max().unwrap_or(0);
             for (round, &subject) in
                 rounds.flat_map(|n| setup.subjects.iter().map(move |it| (n, it)))
             {
                 let mut rows = rows.clone();
-                rows.retain(|row| round < self.rounds_of(row) && self.measures(subject));
+                rows.retain(|row| round < self.rounds_of(row, store) && self.measures(subject));
                 steps.push(Step { setup, rows, subject, round });
             }
         }
@@ -84,9 +87,9 @@ impl Plan {
         Ok(steps)
     }
 
-    fn rounds_of(&self, row: &Row) -> u32 {
+    fn rounds_of(&self, row: &'static Row, store: &RecordStore) -> u32 {
         self.rounds.unwrap_or(if self.is_for_page {
-            published::rounds(row)
+            published::rounds(row, store)
         } else {
             row.setup.rounds
         })
@@ -106,17 +109,19 @@ impl Plan {
         let scratch = tempfile::tempdir_in(scratch()?)?;
         let recorder = Recorder::open(scratch.path())?;
         let mut bench = Bench { recorder, scratch, started: Instant::now(), failures: Vec::new() };
-        let (first, later): (Vec<_>, Vec<_>) =
-            self.steps()?.into_iter().partition(|it| it.round == 0);
-        first.into_iter().try_for_each(|step| bench.measure(step, &mut repeat_budget))?;
-        let rounds = self.rounds.unwrap_or(1);
-        let scenarios = gray::unrecorded(&bench.recorder, rounds);
-        if self.has_gray_failures && !scenarios.is_empty() {
-            machine::settle();
-            let result = gray::run(&scenarios, rounds, false, &mut repeat_budget);
-            bench.failures.extend(result.err().map(|error| format!("{error:#}")));
+
+        for step in self.steps(&bench.recorder.store)?.into_iter().filter(|it| it.round == 0) {
+            bench.measure(step, &mut repeat_budget)?;
         }
-        later.into_iter().try_for_each(|step| bench.measure(step, &mut repeat_budget))?;
+        if self.has_gray_failures {
+            bench.measure_gray_failures(self.rounds, &mut repeat_budget)?;
+        }
+
+        // Only now is it known in which rows Rookeeper is behind.
+        for step in self.steps(&bench.recorder.store)?.into_iter().filter(|it| it.round > 0) {
+            bench.measure(step, &mut repeat_budget)?;
+        }
+
         let mut summaries = Vec::new();
         for row in self.setups()?.into_iter().flat_map(|(_, rows)| rows) {
             summaries
@@ -134,7 +139,7 @@ impl Plan {
     /// Runs each row once at reduced scale, only to check that it works.
     pub fn smoke(&self) -> Result<()> {
         for Step { setup, rows, subject, .. } in
-            self.steps()?.into_iter().filter(|it| it.round == 0)
+            self.steps(&RecordStore::default())?.into_iter().filter(|it| it.round == 0)
         {
             let folder = tempfile::tempdir()?;
             let mut fixture = Workbench::set_up(setup, subject, &Scale::SMOKE, folder.path())?;
@@ -185,6 +190,44 @@ impl Bench {
         Ok(())
     }
 
+    /// Measures the gray failures that are not yet recorded. Without a number of rounds, each gets
+    /// one, and more if Rookeeper is behind in it.
+    fn measure_gray_failures(
+        &mut self,
+        rounds: Option<u32>,
+        repeat_budget: &mut Duration,
+    ) -> Result<()> {
+        let planned = rounds.unwrap_or(1);
+        let scenarios = gray::unrecorded(&self.recorder, planned);
+        self.run_scenarios(&scenarios, 0..planned, repeat_budget)?;
+
+        if rounds.is_none() {
+            let mut behind = gray::unrecorded(&self.recorder, published::ROUNDS_WHEN_BEHIND);
+            behind.retain(|it| gray::is_behind(it, &self.recorder.store));
+            self.run_scenarios(&behind, 1..published::ROUNDS_WHEN_BEHIND, repeat_budget)?;
+        }
+        Ok(())
+    }
+
+    fn run_scenarios(
+        &mut self,
+        scenarios: &[&'static Scenario],
+        rounds: Range<u32>,
+        repeat_budget: &mut Duration,
+    ) -> Result<()> {
+        if scenarios.is_empty() {
+            return Ok(());
+        }
+
+        machine::settle();
+        let result = gray::run(scenarios, rounds, false, repeat_budget);
+        self.failures.extend(result.err().map(|error| format!("{error:#}")));
+
+        // The gray failures have added their records through a store of their own.
+        self.recorder.store = RecordStore::open(record::path())?;
+        Ok(())
+    }
+
     /// Measures each row once, on a new server.
     fn attempt(
         &self,
@@ -201,7 +244,7 @@ impl Bench {
         for row in rows {
             let before = machine::ticks()?;
             let found = match &mut fixture {
-                Ok(fixture) => fixture.work(row),
+                Ok(fixture) => fixture.work(row).and_then(|it| reject_zeros(row, it)),
                 Err(error) => Err(anyhow::anyhow!("{error:#}")),
             };
             let stolen = machine::stolen_since(before)?;
@@ -224,6 +267,20 @@ impl Bench {
         }
         Ok(attempts)
     }
+}
+
+/// Fails a round that has measured a time, a size or a rate of zero, which would give no ratio and
+/// yet enter the median.
+fn reject_zeros(row: &Row, figures: Measurements) -> Result<Measurements> {
+    let has_no_load = matches!(row.work, Work::Isolation(HeavyClient::Idle));
+
+    for metric in row.metrics {
+        let may_be_zero =
+            metric.unit == Unit::Count || (has_no_load && metric.unit == Unit::PerSecond);
+        let value = *figures.get(metric.key).with_context(|| format!("no {}", metric.name))?;
+        ensure!(may_be_zero || value > 0.0, "measured {value} for {}", metric.name);
+    }
+    Ok(figures)
 }
 
 /// Formats a row's measurements on one line.
@@ -263,5 +320,43 @@ mod tests {
         assert!(plan(&["R9"]).setups().unwrap_err().to_string().contains("R9"));
         let all: usize = plan(&[]).setups().unwrap().iter().map(|(_, rows)| rows.len()).sum();
         assert_eq!(all, rows::all().count());
+    }
+
+    #[test]
+    fn a_row_in_which_rookeeper_is_behind_gets_three_rounds() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut store = RecordStore::open(folder.path().join("records.jsonl")).unwrap();
+        let rounds = [
+            ("IS-gets", Subject::Java, 39.0),
+            ("IS-gets", Subject::Rookeeper, 187.0),
+            ("IS-list", Subject::Java, 448.0),
+            ("IS-list", Subject::Rookeeper, 3.0),
+        ];
+        for (id, subject, value) in rounds {
+            let figures = [("set_max_us".into(), value)].into();
+            store.add(Record { subject, figures, ..Record::example(id, 0, "abc") }).unwrap();
+        }
+
+        let rows = published::ISOLATION.iter().map(|&id| id.to_owned()).collect();
+        let steps = Plan { rows, is_for_page: true, ..Plan::default() }.steps(&store).unwrap();
+        let ids = |step: &Step| Vec::from_iter(step.rows.iter().map(|row| row.id));
+
+        assert_eq!(ids(&steps[0])[0], "IS-alone");
+        assert_eq!(Vec::from_iter(steps[2..].iter().map(ids)), [["IS-gets"]; 4]);
+    }
+
+    #[test]
+    fn a_zero_fails_its_round_unless_it_is_a_count_or_an_absent_load() {
+        let passes = |id, zero_key| {
+            let row = rows::find(id).unwrap();
+            let value = |key| if key == zero_key { 0.0 } else { 1.0 };
+            let figures = row.metrics.iter().map(|it| (it.key.into(), value(it.key))).collect();
+            reject_zeros(row, figures).is_ok()
+        };
+
+        assert!(!passes("M3", "bytes_each"));
+        assert!(!passes("IS-gets", "ops_per_s"));
+        assert!(passes("IS-gets", "elections"));
+        assert!(passes("IS-alone", "ops_per_s"));
     }
 }

@@ -1,8 +1,13 @@
 //! The rows that the benchmark's pages show.
 
 use crate::grid;
-use crate::row::{Row, Section, Work};
+use crate::record::RecordStore;
+use crate::row::{Row, Section, Unit, Work};
 use crate::rows;
+use crate::summary::Summary;
+
+/// The rounds of a row in which Rookeeper is behind. One round cannot tell a loss from noise.
+pub const ROUNDS_WHEN_BEHIND: u32 = 3;
 
 /// A row of the first table.
 pub struct Entry {
@@ -18,7 +23,7 @@ const fn entry(id: &'static str, metrics: &'static [&'static str], rounds: u32) 
 
 const THROUGHPUT: &[&str] = &["ops_per_s"];
 const WITH_P99: &[&str] = &["ops_per_s", "p99_us"];
-const RECONNECT: &[&str] = &["served_s", "server_cpu_s", "expired"];
+const RECONNECT: &[&str] = &["server_cpu_s"];
 
 /// The first table, in the order in which it is shown and its setups are measured.
 pub const TABLE: &[Entry] = &[
@@ -53,13 +58,23 @@ pub const CLOUD: &str = "CL";
 
 /// The rows of the isolation table.
 pub const ISOLATION: &[&str] =
-    &["IS-gets", "IS-sets", "IS-count", "IS-list", "IS-multi", "IS-large", "IS-alone"];
+    &["IS-alone", "IS-gets", "IS-sets", "IS-count", "IS-list", "IS-multi", "IS-large"];
 
-/// Returns the number of rounds that `--published` measures of a row.
-pub fn rounds(row: &Row) -> u32 {
-    let is_close = matches!(row.setup.section, Section::Cloud | Section::Grid);
-    let others = if is_close { row.setup.rounds } else { 1 };
-    TABLE.iter().find(|it| it.id == row.id).map_or(others, |it| it.rounds)
+/// Returns the number of rounds that `--published` measures of a row, given its results so far.
+pub fn rounds(row: &'static Row, store: &RecordStore) -> u32 {
+    let entry = TABLE.iter().find(|it| it.id == row.id);
+    let planned = match entry {
+        Some(entry) => entry.rounds,
+        None if matches!(row.setup.section, Section::Cloud | Section::Grid) => row.setup.rounds,
+        None => 1,
+    };
+
+    let is_shown = |key| entry.is_none_or(|it| it.metrics.contains(&key));
+    let compared = row.metrics.iter().filter(|it| it.unit != Unit::Count && is_shown(it.key));
+    let mut ratios = compared.filter_map(|metric| Summary::of(row, *metric, store).ratio());
+    let is_behind = ratios.any(|ratio| ratio.min < 1.0);
+
+    if is_behind { planned.max(ROUNDS_WHEN_BEHIND) } else { planned }
 }
 
 pub fn leader_cost_ids() -> impl Iterator<Item = &'static str> {

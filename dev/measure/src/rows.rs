@@ -43,12 +43,7 @@ const LIGHT_CLIENT: &[Metric] = &[
     metric("ops_per_s", "heavy requests", PerSecond),
     ELECTIONS,
 ];
-const RECONNECTED: &[Metric] = &[
-    metric("served_s", "time to serve all", Seconds),
-    metric("server_cpu_s", "server CPU time", Seconds),
-    metric("client_cpu_s", "client CPU time", Seconds),
-    metric("expired", "expired sessions, worst round", Count),
-];
+const RECONNECTED: &[Metric] = &[metric("server_cpu_s", "server CPU time", Seconds)];
 const LEADER_COST: &[Metric] = &[
     metric("cpu_us_each", "leader CPU per write", FewMicroseconds),
     metric("bytes_each", "sent to learners per write", Bytes),
@@ -233,13 +228,14 @@ static ROWS: &[Row] = &[
         UNBATCHED,
         LEADER_COST,
     ),
+    // This row is the first, so that it measures nothing that a heavy client has left behind.
+    isolation("IS-alone", "none", HeavyClient::Idle),
     isolation("IS-gets", "get 4×1000", HeavyClient::Load(traffic(GET, 4, 1000))),
     isolation("IS-sets", "set 4×1000", HeavyClient::Load(traffic(SET, 4, 1000))),
     isolation("IS-count", "`getAllChildrenNumber` of 1M", HeavyClient::Count),
     isolation("IS-list", "create and list, 50k children, 4×40", CreateAndList(50_000)),
     isolation("IS-multi", "multi of 10k sets", Multis(10_000)),
     isolation("IS-large", "set of 900 KB", LargeSets(900_000)),
-    isolation("IS-alone", "none", HeavyClient::Idle),
     row("N1-20M", "20M production-like znodes", &TWENTY_MILLION, Work::Memory, &[MEMORY]),
 ];
 

@@ -130,6 +130,7 @@ pub static ISOLATION: Setup = Setup {
     members: 3,
     rounds: 3,
     section: Section::Isolation,
+    has_light_rows: true,
     ..EMPTY
 };
 

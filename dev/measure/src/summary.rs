@@ -49,12 +49,8 @@ impl Summary {
 
     /// Returns the subject's value in each round that did not fail.
     fn values(&self, subject: Subject) -> BTreeMap<u32, f64> {
-        self.values_of(subject, self.metric.key)
-    }
-
-    fn values_of(&self, subject: Subject, key: &str) -> BTreeMap<u32, f64> {
         let records = self.records.iter().filter(|record| record.subject == subject);
-        records.filter_map(|it| Some((it.round, *it.figures.get(key)?))).collect()
+        records.filter_map(|it| Some((it.round, *it.figures.get(self.metric.key)?))).collect()
     }
 
     /// Returns the subject's median over all rounds.
@@ -64,9 +60,6 @@ impl Summary {
 
     /// Returns Rookeeper's improvement factor over Apache ZooKeeper, computed per round.
     pub fn ratio(&self) -> Option<Spread> {
-        if self.is_lower_bound(Subject::Rookeeper) {
-            return None;
-        }
         let java = self.values(Subject::Java);
         let ratios = self.values(Subject::Rookeeper).into_iter().filter_map(|(round, ours)| {
             let java = java.get(&round)?;
@@ -105,37 +98,24 @@ impl Summary {
         }
     }
 
-    /// Returns true if a round ended before the subject had answered all clients.
-    fn is_lower_bound(&self, subject: Subject) -> bool {
-        self.values_of(subject, "unanswered").values().any(|it| *it > 0.0)
-    }
-
     fn cell(&self, subject: Subject) -> String {
-        // A median would hide the sessions that expired in one round.
-        let value = match self.metric.key {
-            "expired" => self.values(subject).into_values().reduce(f64::max),
-            _ => self.median(subject),
-        };
-        let sign = if self.is_lower_bound(subject) { "≥" } else { "" };
-        let text = value.map(|it| format!("{sign}{}", format_value(it, self.metric.unit)));
+        let text = self.median(subject).map(|it| format_value(it, self.metric.unit));
         self.with_failures(subject, text)
     }
 
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|it| self.cell(it));
-        let ratio = if self.metric.key == "expired" { String::new() } else { self.format_ratio() };
-        vec![java, ours, ratio, null]
+        vec![java, ours, self.format_ratio(), null]
     }
 
     fn format_ratio(&self) -> String {
         let Some(ratio) = self.ratio() else { return String::new() };
         let [min, median, max] = [ratio.min, ratio.median, ratio.max].map(|it| format!("{it:.1}"));
-        let sign = if self.is_lower_bound(Subject::Java) { "≥" } else { "" };
         let range = if min == max { String::new() } else { format!(" ({min}–{max})") };
         let rounds = self.rounds().min(self.values(Subject::Java).len());
         let bold = if rounds >= BOLD_ROUNDS_MIN { "**" } else { "" };
-        format!("{sign}{bold}{median}×{bold}{range}")
+        format!("{bold}{median}×{bold}{range}")
     }
 
     /// Returns the row's title, with a mark if a round was disturbed.

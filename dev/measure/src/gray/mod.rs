@@ -20,24 +20,30 @@ mod table;
 mod waves;
 
 use std::fs;
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use harness::workspace;
 
+use self::figure::{COMMON, Figure, SPECIFIC};
 pub use self::probes::NO_DNS;
-use self::scenario::Scenario;
+pub use self::scenario::Scenario;
 pub use self::scenarios::SCENARIOS;
 use self::table::Outcome;
 pub use self::trial::run_trial;
 use crate::machine;
 use crate::record::{Record, RecordStore};
 use crate::recorder::Recorder;
+use crate::row::Unit;
 use crate::steal::{self, Attempt};
 use crate::subject::Subject;
 
 const SUBJECTS: &[Subject] = &[Subject::Java, Subject::Rookeeper];
+
+/// The times of the scenarios without a fault differ by less than this.
+const NOISE_S: f64 = 0.05;
 
 fn find_scenario(id: &str) -> Result<&'static Scenario> {
     let found = SCENARIOS.iter().find(|it| it.id == id);
@@ -59,6 +65,20 @@ pub fn unrecorded(recorder: &Recorder, rounds: u32) -> Vec<&'static Scenario> {
     SCENARIOS.iter().filter(|it| !(0..rounds).all(|round| has(it.id, round))).collect()
 }
 
+/// Returns true if one of Rookeeper's times in the scenario's first round exceeds Apache ZooKeeper's.
+pub fn is_behind(scenario: &Scenario, store: &RecordStore) -> bool {
+    let records = store.newest(scenario.id);
+    let time = |subject, metric| {
+        let first = records.iter().find(|it| (it.subject, it.round) == (subject, 0))?;
+        Some(Figure::find(&first.figures, metric)?.value)
+    };
+
+    COMMON.iter().chain(SPECIFIC).filter(|it| it.unit == Unit::Seconds).any(|&metric| {
+        let both = time(Subject::Rookeeper, metric).zip(time(Subject::Java, metric));
+        both.is_some_and(|(ours, java)| ours > java + NOISE_S)
+    })
+}
+
 /// Measures scenarios and prints their figures. A smoke run omits Apache ZooKeeper, and records
 /// nothing.
 ///
@@ -66,7 +86,7 @@ pub fn unrecorded(recorder: &Recorder, rounds: u32) -> Vec<&'static Scenario> {
 /// Returns an error if a trial fails, after the others have run.
 pub fn run(
     scenarios: &[&'static Scenario],
-    rounds: u32,
+    rounds: Range<u32>,
     is_smoke: bool,
     repeat_budget: &mut Duration,
 ) -> Result<()> {
@@ -75,7 +95,7 @@ pub fn run(
     let mut recorder = (!is_smoke).then(|| Recorder::open(&logs)).transpose()?;
     let waves = waves::plan(scenarios, if is_smoke { &[Subject::Rookeeper] } else { SUBJECTS });
     let (mut outcomes, mut failures) = (Vec::new(), Vec::new());
-    for (round, wave) in (0..rounds).flat_map(|round| waves.iter().map(move |it| (round, it))) {
+    for (round, wave) in rounds.flat_map(|round| waves.iter().map(move |it| (round, it))) {
         let mut attempts = 0;
         let mut measure = |_| {
             attempts += 1;

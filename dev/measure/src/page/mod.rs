@@ -191,7 +191,7 @@ mod tests {
             let mut docs = Self { folder, store };
             let rows = published::ids().map(str::to_owned).collect();
             let plan = Plan { rows, is_for_page: true, ..Plan::default() };
-            for step in plan.steps().unwrap().iter().filter(|it| it.round < rounds) {
+            for step in plan.steps(&docs.store).unwrap().iter().filter(|it| it.round < rounds) {
                 step.rows.iter().for_each(|row| docs.add(record(row.id, step.subject, step.round)));
             }
             docs.add_gray_failures(0, 9.0);
@@ -240,7 +240,7 @@ mod tests {
     fn the_published_plan_fills_the_page() {
         Docs::after(3).assert_once(&[
             "| set 32×16 | throughput | 100/s | 800/s | **8.0×** | 3 |",
-            "| expired sessions, worst round | 100 | 800 |  | 1 |\n| one event",
+            "reconnect, TLS | server CPU time | 100 s | 800 s | 0.1× | 1 |\n| one event",
             "| zones, 1 ms | 100 sets/s at the leader, mean | 3 ms | 0.10 ms | 0.80 ms | **0.1×** | 3 |",
             "| 5 voters | 800 µs | 800 B | 800 µs | 800 B | 1 |",
             "```\n-Done\n-Dtwo\n```",
@@ -295,15 +295,6 @@ mod tests {
             "- part of \"Larger ensembles\": 456 (2026-01-31), on another one, a system;",
             "| 7 voters | 800 µs | 800 B | failed | failed |",
         ]);
-    }
-
-    #[test]
-    fn a_reconnect_that_ran_out_of_time_shows_lower_bounds() {
-        let mut docs = Docs::after(1);
-        let mut unfinished = record("C2", Java, 0);
-        unfinished.figures.insert("unanswered".into(), 5.0);
-        docs.add(unfinished);
-        docs.assert_once(&["| time to serve all | ≥100 s | 800 s | ≥0.1× |"]);
     }
 
     #[test]

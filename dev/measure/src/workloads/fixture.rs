@@ -127,6 +127,8 @@ impl<'a> Fixture<'a> {
     }
 
     fn run(&mut self, work: &Work) -> Result<Measurements> {
+        self.settle()?;
+
         match work {
             Work::Memory => Ok(figures([("rss_bytes", self.running.usage()?.rss_bytes as f64)])),
             Work::Load(traffic) => {

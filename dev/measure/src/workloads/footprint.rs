@@ -76,7 +76,7 @@ impl Fixture<'_> {
 
     /// Measures the CPU time of all members together, per second without clients.
     pub(super) fn idle_cpu(&self) -> Result<Measurements> {
-        let cpu = || self.running.pids().into_iter().map(cpu_time).sum::<Result<Duration>>();
+        let cpu = || anyhow::Ok(self.running.cpu_times()?.into_iter().sum::<Duration>());
         thread::sleep(self.scale.warm_up);
 
         let before = cpu()?;
@@ -89,7 +89,7 @@ impl Fixture<'_> {
 
 /// The CPU time of a process, with that of the threads that have exited, as a JVM's do while it is
 /// idle. The total in `/proc` is counted in ticks of 10 ms, too coarse for an idle server.
-fn cpu_time(pid: u32) -> Result<Duration> {
+pub(super) fn cpu_time(pid: u32) -> Result<Duration> {
     let clock = clock_getcpuclockid(Pid::from_raw(pid.cast_signed()))?;
     Ok(clock.now()?.into())
 }

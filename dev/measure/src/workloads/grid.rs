@@ -26,16 +26,21 @@ impl Fixture<'_> {
         let tree = TreeSpec { keys: KEYS, shape: "flat", value_bytes: Some(cell.value_bytes) };
         let path = self.fill(tree)?;
 
-        let found = self.jvms().repeat_until_warm(|| match cell.pace {
-            Pace::Closed { connections, outstanding } => {
-                let sets = Traffic { mix: "set=100", connections, outstanding, multi_size: 1 };
-                self.closed_loop(&path, &sets)
-            }
-            Pace::Open { per_second } => self.sudden_open_loop(&path, per_second),
-        })?;
-
+        let found = self.jvms().repeat_until_warm(|| self.run_cell(cell, &path))?;
         self.running.ensure_same_leader()?;
         Ok(found)
+    }
+
+    fn run_cell(&self, cell: &Cell, path: &str) -> Result<Measurements> {
+        self.settle()?;
+
+        match cell.pace {
+            Pace::Closed { connections, outstanding } => {
+                let sets = Traffic { mix: "set=100", connections, outstanding, multi_size: 1 };
+                self.closed_loop(path, &sets)
+            }
+            Pace::Open { per_second } => self.sudden_open_loop(path, per_second),
+        }
     }
 
     /// Spreads the connections over all members.

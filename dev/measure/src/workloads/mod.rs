@@ -6,6 +6,7 @@ pub mod routed;
 mod running;
 mod scale;
 mod secure_port;
+mod settle;
 mod tool;
 mod warm_up;
 

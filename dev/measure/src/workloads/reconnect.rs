@@ -1,6 +1,7 @@
 //! Many clients with watches lose their connections, and resume their sessions at once.
 //!
-//! All clients run on one thread. They use no client library, whose backoff would be measured too.
+//! All clients run on one thread. That thread would limit a fast server, so the result is the
+//! server's CPU time, and not the time until all are served.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -10,7 +11,6 @@ use anyhow::{Context, Result, anyhow, ensure};
 use harness::bad_clients::raise_file_limit;
 use harness::client::{NEW_SESSION, Session, connect_request, watch_body};
 use harness::processes::status::Status;
-use harness::processes::usage::Usage;
 use tokio::net::TcpStream;
 use tokio::sync::{Barrier, Semaphore, SetOnce};
 use tokio::task::JoinSet;
@@ -20,6 +20,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use wire::{ConnectRequest, ConnectResponse, CreateMode, OpCode, ReplyHeader, SetWatchesRequest};
 
 use super::Fixture;
+use super::footprint::cpu_time;
 use super::link::{ATTEMPT_TIMEOUT, Link, OPENING_MAX, RETRY_DELAY, request};
 use super::report::figures;
 use super::secure_port::SecurePort;
@@ -31,7 +32,18 @@ const DEADLINE: Duration = Duration::from_secs(420);
 const RECONNECT_DEADLINE: Duration = Duration::from_secs(90);
 
 impl Fixture<'_> {
+    /// A client that is not served costs the server less, so it fails the row. A cold JVM may lose
+    /// some, because only the last run counts.
     pub(super) fn reconnect(&self, clients: u32, watches: u32) -> Result<Measurements> {
+        let (cpu, unserved) =
+            self.jvms().repeat_until_warm(|| self.reconnect_once(clients, watches))?;
+
+        ensure!(unserved == 0, "{unserved} sessions expired or were not served in time");
+        Ok(figures([("server_cpu_s", cpu.as_secs_f64())]))
+    }
+
+    /// Returns the server's CPU time, and the number of clients that it has not served.
+    fn reconnect_once(&self, clients: u32, watches: u32) -> Result<(Duration, usize)> {
         let clients = usize::try_from(self.scale.count(clients))?;
         ensure!(raise_file_limit(clients)? == clients, "too few open files for {clients} clients");
         let crowd = Arc::new(Crowd {
@@ -46,33 +58,23 @@ impl Fixture<'_> {
             cpu_after: SetOnce::new(),
             server_watches: OnceLock::new(),
         });
+
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let outcomes = runtime.block_on(async {
-            timeout(DEADLINE, Arc::clone(&crowd).run_all(clients))
-                .await
-                .context("some clients were not served")?
-        })?;
-        let expired = outcomes.iter().filter(|it| it.is_expired).count();
-        let unanswered = outcomes.iter().filter(|it| it.answered.is_none()).count();
+        let finished = runtime
+            .block_on(async { timeout(DEADLINE, Arc::clone(&crowd).run_all(clients)).await });
+        let unserved = finished.context("some clients were not served")??;
+
         // Once sessions expire, more can do so between their last ping and the count.
-        if expired + unanswered == 0 {
+        if unserved == 0 {
             let held = crowd.server_watches.get().context("no watch count")?;
             let held = *held.as_ref().map_err(|error| anyhow!("no watch count: {error:#}"))?;
             let expected = clients * usize::try_from(watches)?;
             ensure!(held >= expected, "the server holds {held} of {expected} watches");
         }
-        let first = outcomes.iter().map(|it| it.started).min().context("no client")?;
-        let waits =
-            outcomes.iter().map(|it| it.answered.map_or(RECONNECT_DEADLINE, |at| at - first));
-        let (before, after) =
-            crowd.cpu_before.get().zip(crowd.cpu_after.get()).context("no CPU times")?;
-        Ok(figures([
-            ("served_s", waits.max().unwrap_or_default().as_secs_f64()),
-            ("server_cpu_s", after.server_s - before.server_s),
-            ("client_cpu_s", after.client_s - before.client_s),
-            ("expired", expired as f64),
-            ("unanswered", unanswered as f64),
-        ]))
+
+        let before = crowd.cpu_before.get().context("no CPU time before the reconnects")?;
+        let after = crowd.cpu_after.get().context("no CPU time after the reconnects")?;
+        Ok((after.saturating_sub(*before), unserved))
     }
 }
 
@@ -105,39 +107,26 @@ struct Crowd {
     barrier: Barrier,
     server_pid: u32,
     /// Read before the first disconnect.
-    cpu_before: SetOnce<CpuTimes>,
+    cpu_before: SetOnce<Duration>,
     /// Read after the last answer.
-    cpu_after: SetOnce<CpuTimes>,
+    cpu_after: SetOnce<Duration>,
     /// The server's count of watches at the end.
     server_watches: OnceLock<Result<usize>>,
 }
 
-/// The CPU times since the start of each process. They show which side limits the reconnects.
-#[derive(Debug)]
-struct CpuTimes {
-    server_s: f64,
-    client_s: f64,
-}
-
-/// How one client's reconnect went.
-struct Outcome {
-    started: Instant,
-    /// When its get was answered, or it learned of its expiry. `None` if the time ran out.
-    answered: Option<Instant>,
-    is_expired: bool,
-}
-
 impl Crowd {
-    async fn run_all(self: Arc<Self>, clients: usize) -> Result<Vec<Outcome>> {
+    /// Returns the number of clients that were not served.
+    async fn run_all(self: Arc<Self>, clients: usize) -> Result<usize> {
         let mut tasks = JoinSet::from_iter((0..clients).map(|_| Arc::clone(&self).run_client()));
-        let mut outcomes = Vec::new();
-        while let Some(outcome) = tasks.join_next().await {
-            outcomes.push(outcome??);
+        let mut unserved = 0;
+        while let Some(is_served) = tasks.join_next().await {
+            unserved += usize::from(!is_served??);
         }
-        Ok(outcomes)
+        Ok(unserved)
     }
 
-    async fn run_client(self: Arc<Self>) -> Result<Outcome> {
+    /// Returns true if the client was served in time, and has kept its session.
+    async fn run_client(self: Arc<Self>) -> Result<bool> {
         let permit = self.opening.acquire().await?;
         let (mut link, granted) = self.connect(&NEW_SESSION).await?.context("no session")?;
         drop(permit);
@@ -146,12 +135,10 @@ impl Crowd {
         drop(link);
         self.barrier.wait().await;
 
-        let (started, resume) =
-            (Instant::now(), connect_request(granted.session, &granted.password));
-        let deadline = (started + RECONNECT_DEADLINE).into();
+        let resume = connect_request(granted.session, &granted.password);
+        let deadline = (Instant::now() + RECONNECT_DEADLINE).into();
         let resumed =
             timeout_at(deadline, self.connect_with_retry(&resume)).await.ok().transpose()?;
-        let answered = resumed.is_some().then(Instant::now);
         let mut link = resumed.flatten();
         let all_answered = async {
             self.barrier.wait().await;
@@ -163,16 +150,12 @@ impl Crowd {
         self.barrier.wait().await;
         self.server_watches
             .get_or_init(|| Status::mntr(self.status_address)?.get("zk_watch_count"));
-        Ok(Outcome { started, answered, is_expired: answered.is_some() && link.is_none() })
+        Ok(link.is_some())
     }
 
-    fn read_cpu_once(&self, times: &SetOnce<CpuTimes>) -> Result<()> {
+    fn read_cpu_once(&self, times: &SetOnce<Duration>) -> Result<()> {
         if !times.initialized() {
-            let cpu_s = |pid| Usage::of(pid).map(|it| it.cpu.as_secs_f64());
-            times.set(CpuTimes {
-                server_s: cpu_s(self.server_pid)?,
-                client_s: cpu_s(std::process::id())?,
-            })?;
+            times.set(cpu_time(self.server_pid)?)?;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Workloads that measure the time of a start.
 
+use std::fs;
 use std::time::Duration;
-use std::{fs, thread};
 
 use anyhow::{Context, Result};
 use harness::Server;
@@ -54,31 +54,16 @@ impl Fixture<'_> {
         let mut fixture = Fixture::set_up(self.setup, self.subject, self.scale, folder.path())?;
         let tree = TreeSpec { keys, shape: "production", value_bytes: None };
         fixture.tree = Some(fixture.fill(tree)?);
-        fixture.wait_until_idle()?;
+        fixture.settle()?;
         fixture.restart(&["snapCount=1000"])?;
         fixture.one_snapshot()?;
         let mut times = Vec::new();
         for _ in 0..3 {
-            fixture.wait_until_idle()?;
+            fixture.settle()?;
             times.push(fixture.restart(&[])?);
         }
         times.sort_unstable();
         Ok(times[1].as_secs_f64())
-    }
-
-    /// Waits for the snapshots and garbage collection that follow the fill. A server that never
-    /// becomes idle is measured anyway.
-    fn wait_until_idle(&self) -> Result<()> {
-        const POLLS_MAX: u32 = 20;
-        let interval = self.scale.warm_up;
-        for _ in 0..self.scale.count(POLLS_MAX) {
-            let before = self.running.usage()?.cpu;
-            thread::sleep(interval);
-            if self.running.usage()?.cpu.saturating_sub(before) < interval / 50 {
-                break;
-            }
-        }
-        Ok(())
     }
 
     /// Triggers a snapshot on an otherwise idle server, and waits until it is written.

@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::{Child, Stdio};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use harness::ensemble::{Ensemble, Id, TIMEOUT};
@@ -14,6 +15,7 @@ use harness::processes::wait::wait_until;
 use harness::slow_disk::with_fsync_delay;
 use harness::{Runner, Server, Settings, ports};
 
+use super::footprint::cpu_time;
 use super::secure_port::SecurePort;
 use crate::gray::NO_DNS;
 use crate::java;
@@ -144,6 +146,14 @@ impl RunningServer {
     /// Returns an error if the process no longer exists.
     pub fn usage(&self) -> Result<Usage> {
         Usage::of(self.pid())
+    }
+
+    /// Returns the CPU time of each server since its start.
+    ///
+    /// # Errors
+    /// Returns an error if a process no longer exists.
+    pub fn cpu_times(&self) -> Result<Vec<Duration>> {
+        self.pids().into_iter().map(cpu_time).collect()
     }
 
     /// Returns the process ids of all servers.

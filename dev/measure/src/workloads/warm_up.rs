@@ -44,6 +44,7 @@ impl WarmUp {
             | Work::Watches(_)
             | Work::Start(_)
             | Work::StartPerZnode { .. }
+            | Work::Reconnect { .. }
             | Work::Cloud
             | Work::Grid(_) => WarmUp::None,
             Work::Load(_)
@@ -51,7 +52,6 @@ impl WarmUp {
             | Work::Application { .. }
             | Work::CreateAndList(_)
             | Work::FanOut(_)
-            | Work::Reconnect { .. }
             | Work::Isolation(_) => WarmUp::Repeat,
             Work::Failover
             | Work::IdleCpu
