@@ -56,6 +56,9 @@ struct Arguments {
     /// Measure only this server, as when two builds are compared.
     #[arg(long, value_name = "SERVER", requires = "rows", conflicts_with = "section")]
     only: Option<Subject>,
+    /// Measure Apache ZooKeeper 3.9 beside 3.10 on these rows, to choose the baseline.
+    #[arg(long, requires = "rows", conflicts_with_all = ["only", "section"])]
+    compare_java: bool,
     /// Total time for repeating rounds with over 10% CPU steal. There is no limit by default.
     #[arg(long, value_name = "MINUTES")]
     repeat_minutes: Option<u32>,
@@ -153,6 +156,7 @@ fn measure_rows(arguments: Arguments, repeat_budget: Duration) -> Result<()> {
         rows,
         rounds,
         only,
+        compares_java: arguments.compare_java,
         is_for_page: arguments.published,
         has_gray_failures: is_published,
     };

@@ -30,6 +30,8 @@ pub struct Plan {
     pub is_for_page: bool,
     /// Measures only this server.
     pub only: Option<Subject>,
+    /// Measures Apache ZooKeeper 3.9 beside 3.10, and no other server.
+    pub compares_java: bool,
     /// Also measures the gray failures, after the first round.
     pub has_gray_failures: bool,
 }
@@ -75,7 +77,7 @@ impl Plan {
         for (setup, rows) in self.setups()? {
             let rounds = 0..rows.iter().map(|row| self.rounds_of(row, store)).max().unwrap_or(0);
             for (round, &subject) in
-                rounds.flat_map(|n| setup.subjects.iter().map(move |it| (n, it)))
+                rounds.flat_map(|n| self.subjects_of(setup).iter().map(move |it| (n, it)))
             {
                 let mut rows = rows.clone();
                 rows.retain(|row| round < self.rounds_of(row, store) && self.measures(subject));
@@ -93,6 +95,14 @@ impl Plan {
         } else {
             row.setup.rounds
         })
+    }
+
+    fn subjects_of(&self, setup: &Setup) -> &'static [Subject] {
+        match (self.compares_java, setup.subjects.contains(&Subject::Java)) {
+            (false, _) => setup.subjects,
+            (true, true) => &[Subject::Java, Subject::NewestJava],
+            (true, false) => &[],
+        }
     }
 
     fn measures(&self, subject: Subject) -> bool {
@@ -122,18 +132,28 @@ impl Plan {
             bench.measure(step, &mut repeat_budget)?;
         }
 
+        self.print_tables(&bench.recorder.store)?;
+        Ok(bench.failures)
+    }
+
+    fn print_tables(&self, store: &RecordStore) -> Result<()> {
         let mut summaries = Vec::new();
         for row in self.setups()?.into_iter().flat_map(|(_, rows)| rows) {
-            summaries
-                .extend(row.metrics.iter().map(|it| Summary::of(row, *it, &bench.recorder.store)));
+            summaries.extend(row.metrics.iter().map(|it| Summary::of(row, *it, store)));
         }
+
+        if self.compares_java {
+            print!("\n{}", summary::releases_table(&summaries));
+            return Ok(());
+        }
+
         for group in summaries.chunk_by(|a, b| a.row.setup.section == b.row.setup.section) {
             print!("\n{}", summary::table(group[0].row.setup.section, group));
         }
         if let Some(table) = targets::table(&summaries) {
             print!("\n{table}");
         }
-        Ok(bench.failures)
+        Ok(())
     }
 
     /// Runs each row once at reduced scale, only to check that it works.
@@ -183,7 +203,7 @@ impl Bench {
             if let (Some(failure), Subject::Rookeeper | Subject::Null) = (&failure, subject) {
                 self.failures.push(format!("{} failed on {}: {failure}", row.id, subject.title()));
             }
-            let version = (subject == Subject::Java).then(|| java::flags().join(" "));
+            let version = subject.is_java().then(|| java::flags().join(" "));
             let record = self.recorder.new_record(row.id, subject, round);
             self.recorder.store.add(Record { version, stolen, figures, failure, ..record })?;
         }

@@ -60,8 +60,12 @@ impl Summary {
 
     /// Returns Rookeeper's improvement factor over Apache ZooKeeper, computed per round.
     pub fn ratio(&self) -> Option<Spread> {
+        self.ratio_of(Subject::Rookeeper)
+    }
+
+    fn ratio_of(&self, subject: Subject) -> Option<Spread> {
         let java = self.values(Subject::Java);
-        let ratios = self.values(Subject::Rookeeper).into_iter().filter_map(|(round, ours)| {
+        let ratios = self.values(subject).into_iter().filter_map(|(round, ours)| {
             let java = java.get(&round)?;
             Some(if self.metric.unit.more_is_better() { ours / java } else { java / ours })
         });
@@ -106,14 +110,14 @@ impl Summary {
     fn comparison_cells(&self) -> Vec<String> {
         let [java, ours, null] =
             [Subject::Java, Subject::Rookeeper, Subject::Null].map(|it| self.cell(it));
-        vec![java, ours, self.format_ratio(), null]
+        vec![java, ours, self.format_ratio(Subject::Rookeeper), null]
     }
 
-    fn format_ratio(&self) -> String {
-        let Some(ratio) = self.ratio() else { return String::new() };
+    fn format_ratio(&self, subject: Subject) -> String {
+        let Some(ratio) = self.ratio_of(subject) else { return String::new() };
         let [min, median, max] = [ratio.min, ratio.median, ratio.max].map(|it| format!("{it:.1}"));
         let range = if min == max { String::new() } else { format!(" ({min}–{max})") };
-        let rounds = self.rounds().min(self.values(Subject::Java).len());
+        let rounds = self.values(subject).len().min(self.values(Subject::Java).len());
         let bold = if rounds >= BOLD_ROUNDS_MIN { "**" } else { "" };
         format!("{bold}{median}×{bold}{range}")
     }
@@ -149,6 +153,22 @@ pub fn table(section: Section, summaries: &[Summary]) -> String {
 pub fn comparison_table(summaries: &[Summary]) -> String {
     let cells = |it: &Summary| it.comparison_cells()[..3].to_vec();
     format_table(&["Apache ZooKeeper", "Rookeeper", "ratio"], cells, summaries)
+}
+
+/// Formats a table of both releases of Apache ZooKeeper. Above a ratio of 1, the newer one is better.
+pub fn releases_table(summaries: &[Summary]) -> String {
+    let mut text =
+        String::from("| workload | metric | 3.9 | 3.10 | ratio |\n|---|---|--:|--:|--:|\n");
+
+    for it in summaries {
+        let cells = [
+            it.cell(Subject::Java),
+            it.cell(Subject::NewestJava),
+            it.format_ratio(Subject::NewestJava),
+        ];
+        text += &format!("| {} | {} | {} |\n", it.title(), it.metric.name, cells.join(" | "));
+    }
+    steal::with_footnote(text)
 }
 
 /// Formats the cases of the cloud section, each beside its floor.

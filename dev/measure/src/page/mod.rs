@@ -137,7 +137,7 @@ fn summarize<'a>(
         let ours = summary.records.iter().filter(|it| it.subject == Rookeeper);
         let rounds = BTreeSet::from_iter(ours.map(|it| it.round));
         summary.records.retain(|it| rounds.contains(&it.round));
-        summary.records.retain(|it| it.subject != Null);
+        summary.records.retain(|it| matches!(it.subject, Java | Rookeeper));
         Some(summary)
     };
     figures.map(|it| summary(it).with_context(|| format!("unknown figure {it:?}"))).collect()

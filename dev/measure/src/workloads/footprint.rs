@@ -15,7 +15,6 @@ use super::running::RunningServer;
 use crate::java;
 use crate::record::Measurements;
 use crate::row::Traffic;
-use crate::subject::Subject;
 
 /// The share of its throughput that a JVM must keep with a smaller heap.
 const THROUGHPUT_KEPT: f64 = 0.8;
@@ -31,7 +30,7 @@ impl Fixture<'_> {
     /// fifths of its throughput, because it fills any heap that it is given.
     pub(super) fn smallest_heap(&mut self, traffic: &Traffic) -> Result<Measurements> {
         let full_per_s = self.warm_throughput(traffic)?;
-        if self.subject != Subject::Java {
+        if !self.subject.is_java() {
             return Ok(figures([("rss_bytes", self.running.usage()?.rss_bytes as f64)]));
         }
 

@@ -9,7 +9,6 @@ use super::Fixture;
 use super::report::{figures, number};
 use crate::record::Measurements;
 use crate::row::TreeSpec;
-use crate::subject::Subject;
 
 const JCMD_DEADLINE: Duration = Duration::from_secs(120);
 
@@ -57,7 +56,7 @@ impl Fixture<'_> {
     /// Returns the server's RSS, or the size of a JVM's live objects. A JVM's RSS does not grow
     /// while new objects fit into heap that garbage has made resident.
     pub(super) fn used_bytes(&self) -> Result<u64> {
-        if self.subject != Subject::Java {
+        if !self.subject.is_java() {
             return Ok(self.running.usage()?.rss_bytes);
         }
         // The histogram follows a full collection, and ends with `Total OBJECTS BYTES`.

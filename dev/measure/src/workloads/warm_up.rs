@@ -68,7 +68,7 @@ pub(super) struct Jvms(Vec<u32>);
 impl Jvms {
     /// There are none at a reduced scale, which publishes nothing.
     pub(super) fn among(pids: Vec<u32>, subject: Subject, scale: &Scale) -> Jvms {
-        Jvms(if subject == Subject::Java && scale.divisor == 1 { pids } else { Vec::new() })
+        Jvms(if subject.is_java() && scale.divisor == 1 { pids } else { Vec::new() })
     }
 
     /// Repeats `run` until no JVM has compiled much during it, and returns that run's result.
