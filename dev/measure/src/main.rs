@@ -25,6 +25,7 @@ mod targets;
 // Measuring and publishing.
 mod clients;
 mod gray;
+mod instructions;
 mod page;
 mod plan;
 mod workloads;
@@ -71,6 +72,9 @@ struct Arguments {
     /// Compare client libraries against one server and print a table.
     #[arg(long)]
     clients: bool,
+    /// Print the instructions that each kind of request costs, counted by valgrind's callgrind.
+    #[arg(long, exclusive = true)]
+    instructions: bool,
     /// Publish the recorded results in docs/benchmarks.md without measuring.
     #[arg(long)]
     page: bool,
@@ -122,6 +126,10 @@ fn run() -> Result<()> {
     );
     if arguments.page {
         return publish();
+    }
+    if arguments.instructions {
+        workspace::use_release_build()?;
+        return instructions::print_counts();
     }
     if arguments.clients {
         fetch()?;

@@ -32,6 +32,7 @@ use anyhow::Result;
 use self::fixture::Fixture;
 use self::routed::Router;
 pub use self::scale::Scale;
+pub use self::tool::{RunLength, Tool};
 use crate::record::Measurements;
 use crate::row::{Row, Setup};
 use crate::subject::Subject;
