@@ -11,9 +11,6 @@ use harness::Settings;
 /// Where Debian and RHEL install JDKs.
 const JDK_FOLDER: &str = "/usr/lib/jvm";
 
-/// Takes about as few snapshots of a million znodes as Rookeeper does by default.
-pub const LONG_LOG: &str = "-Dzookeeper.snapCount=1000000";
-
 /// The flags for any JDK. `docs/benchmarks/running.md` has the ones that were tried.
 const FLAGS: &[&str] = &[
     "-XX:+UseParallelGC",
@@ -21,11 +18,22 @@ const FLAGS: &[&str] = &[
     "-Dzookeeper.serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
     "-Dzookeeper.commitProcessor.numWorkerThreads=0",
     "-Dzookeeper.globalOutstandingLimit=20000",
-    LONG_LOG,
+    // This takes about as few snapshots of a million znodes as Rookeeper does by default.
+    "-Dzookeeper.snapCount=1000000",
     "-Dio.netty.leakDetection.level=disabled",
 ];
 
 const FLAGS_FROM_JDK_25: &[&str] = &["-XX:+UseCompactObjectHeaders"];
+
+/// The flags that shorten a failover. They follow the baseline's, and so override them.
+pub const FAILOVER_FLAGS: &[&str] = &[
+    // A member ignores a vote that arrives before it has left its role. By default, the vote is
+    // sent again after 200 ms.
+    "-Dzookeeper.fastleader.minNotificationInterval=10",
+    // A follower often connects before the new leader listens. By default, it retries after 100 ms.
+    "-Dzookeeper.leaderConnectDelayDuringRetryMs=20",
+    "-Dzookeeper.serverCnxnFactory=org.apache.zookeeper.server.NIOServerCnxnFactory",
+];
 
 /// `None` if only the one in `PATH` is known.
 static NEWEST_JDK: LazyLock<Option<Jdk>> = LazyLock::new(Jdk::find_newest);

@@ -29,9 +29,8 @@ pub struct Setup {
     pub lines: &'static [&'static str],
     /// The JVM's heap, in `-Xmx` syntax.
     pub heap: &'static str,
-    /// True if the JVM keeps its default `snapCount`. A long log speeds up its writes, but it reads
-    /// that log in each election.
-    pub has_short_log: bool,
+    /// Flags of the JVM, in addition to the baseline's.
+    pub java_flags: &'static [&'static str],
     /// Delay injected into each fsync and fdatasync, in microseconds.
     pub sync_delay_us: u32,
     /// True if the load uses TLS, with a certificate on both sides. Only for a standalone server.
@@ -127,8 +126,8 @@ pub enum Work {
     SmallestHeap(Traffic),
     /// Measures the CPU time of all members without clients.
     IdleCpu,
-    /// Measures the pause in writes after the leader is killed.
-    Failover,
+    /// Measures the pause in writes after the leader is killed, over this many kills.
+    Failover(u32),
     /// Measures the memory per session for this many idle sessions.
     IdleSessions(u32),
     /// Measures the memory per watch, while one session watches this many znodes.

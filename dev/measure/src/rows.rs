@@ -4,10 +4,10 @@ use crate::row::HeavyClient::{CreateAndList, LargeSets, Multis};
 use crate::row::Unit::{Bytes, Count, FewMicroseconds, Microseconds, PerSecond, Seconds, Share};
 use crate::row::{HeavyClient, Metric, Row, Setup, Traffic, Unit, Work};
 use crate::setups::{
-    CLICKHOUSE, CLOUD, CONSOLE, DEEP, FAN_OUT, IDLE, ISOLATION, KAFKA, LISTED, MASTERS, MILLION,
-    OBSERVERS, RECONNECT, RECONNECT_TLS, SCANNED, SLOW_DISK, SMALLEST_HEAP, SPARSE, START_LARGE,
-    START_SNAPSHOT, TEN_KILOBYTES, THOUSAND, THREE, TLS, TWENTY_MILLION, VOTERS_3, VOTERS_5,
-    VOTERS_7,
+    CLICKHOUSE, CLOUD, CONSOLE, DEEP, FAILOVER, FAN_OUT, IDLE, ISOLATION, KAFKA, LISTED, MASTERS,
+    MILLION, OBSERVERS, RECONNECT, RECONNECT_TLS, SCANNED, SLOW_DISK, SMALLEST_HEAP, SPARSE,
+    START_LARGE, START_SNAPSHOT, TEN_KILOBYTES, THOUSAND, THREE, TLS, TWENTY_MILLION, VOTERS_3,
+    VOTERS_5, VOTERS_7,
 };
 use crate::{cloud_cases, grid};
 
@@ -205,7 +205,7 @@ static ROWS: &[Row] = &[
         Work::IdleCpu,
         &[metric("cpu_us_per_s", "CPU time per second", Microseconds)],
     ),
-    row("F1", "leader killed", &THREE, Work::Failover, &[PAUSE]),
+    row("F1", "leader killed", &FAILOVER, Work::Failover(7), &[PAUSE]),
     row("Q4-3", "set 32×16, 3 voters", &VOTERS_3, BATCHED, LEADER_COST),
     row("Q5-3", "set 1×1, 3 voters", &VOTERS_3, UNBATCHED, LEADER_COST),
     row("Q4-5", "set 32×16, 5 voters", &VOTERS_5, BATCHED, LEADER_COST),

@@ -1,5 +1,6 @@
 //! The servers and trees on which the benchmark rows run.
 
+use crate::java;
 use crate::row::{Section, Setup, TreeSpec};
 use crate::subject::Subject::{self, Java, Null, Rookeeper};
 
@@ -11,7 +12,7 @@ const EMPTY: Setup = Setup {
     tree: None,
     lines: &[],
     heap: "4g",
-    has_short_log: false,
+    java_flags: &[],
     sync_delay_us: 0,
     uses_tls: false,
     members: 1,
@@ -100,21 +101,25 @@ pub static THREE: Setup = Setup {
     name: "three servers, 100k znodes of 100 B",
     tree: flat(100_000, 100),
     heap: "2g",
-    has_short_log: true,
     members: 3,
     ..EMPTY
+};
+/// The tree is empty, because Apache ZooKeeper reads its log and writes a snapshot in each election.
+pub static FAILOVER: Setup = Setup {
+    name: "three servers without data",
+    tree: None,
+    java_flags: java::FAILOVER_FLAGS,
+    ..THREE
 };
 pub static DEEP: Setup = Setup {
     name: "three servers, 100k znodes of 64 B",
     tree: flat(100_000, 64),
-    has_short_log: false,
     rounds: 3,
     ..THREE
 };
 pub static CLOUD: Setup = Setup {
     name: "three servers, slow disks and long links",
     tree: None,
-    has_short_log: false,
     lines: &["rookeeper.memoryLimit=512m"],
     sync_delay_us: crate::cloud_cases::FSYNC_US,
     rounds: 3,

@@ -138,7 +138,7 @@ impl<'a> Fixture<'a> {
             Work::DeepLoad(traffic) => self.deep_load(traffic),
             Work::SmallestHeap(traffic) => self.smallest_heap(traffic),
             Work::IdleCpu => self.idle_cpu(),
-            Work::Failover => self.failover(),
+            Work::Failover(kills) => self.failover(self.scale.count(*kills)),
             Work::IdleSessions(count) => self.idle_sessions(self.scale.count(*count)),
             Work::Watches(count) => self.watches(*count),
             Work::FanOut(watchers) => self.fan_out(self.scale.count(*watchers)),

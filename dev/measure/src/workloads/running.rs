@@ -25,9 +25,7 @@ use crate::subject::Subject;
 /// Returns the settings of a server for `setup` in `folder`.
 pub fn settings(setup: &Setup, folder: &Path) -> Settings {
     let mut settings = java::settings(folder, setup.heap);
-    if setup.has_short_log {
-        settings.jvm.retain(|flag| *flag != java::LONG_LOG);
-    }
+    settings.jvm.extend(setup.java_flags.iter().map(|&flag| flag.to_owned()));
 
     settings.lines.extend(setup.lines.iter().map(|&line| line.to_owned()));
     if setup.is_routed {

@@ -27,7 +27,7 @@ const GENERAL_LOAD: Traffic = Traffic {
 /// How a workload gets a warm JVM.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum WarmUp {
-    /// It measures a start or a size, or has a warm-up of its own.
+    /// It measures a start, an election or a size, or has a warm-up of its own.
     None,
     /// It is repeated, and its last run counts.
     Repeat,
@@ -45,6 +45,7 @@ impl WarmUp {
             | Work::Start(_)
             | Work::StartPerZnode { .. }
             | Work::Reconnect { .. }
+            | Work::Failover(_)
             | Work::Cloud
             | Work::Grid(_) => WarmUp::None,
             Work::Load(_)
@@ -53,11 +54,9 @@ impl WarmUp {
             | Work::CreateAndList(_)
             | Work::FanOut(_)
             | Work::Isolation(_) => WarmUp::Repeat,
-            Work::Failover
-            | Work::IdleCpu
-            | Work::LeaderCost(..)
-            | Work::ConsoleDirectory
-            | Work::History(..) => WarmUp::Before,
+            Work::IdleCpu | Work::LeaderCost(..) | Work::ConsoleDirectory | Work::History(..) => {
+                WarmUp::Before
+            }
         }
     }
 }
