@@ -1,7 +1,7 @@
 //! The cells of the grid: sets of each size, on each disk and link, in each shape of load.
 //!
 //! A JVM's warm-up takes most of the time, so the cells share four setups. Within a setup the links
-//! only get shorter, and an open loop comes before the closed loops that could train a server for it.
+//! only get shorter, and an open loop comes first, so that no closed loop prepares a server for it.
 
 use std::time::Duration;
 

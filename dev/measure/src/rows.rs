@@ -96,7 +96,8 @@ pub fn find(id: &str) -> Option<&'static Row> {
     all().find(|row| row.id == id)
 }
 
-/// The rows outside the grid. In a title, 32×16 means 32 connections with 16 requests in flight each.
+/// The rows outside the grid. In a title, 32×16 means 32 connections with 16 requests in flight
+/// each.
 static ROWS: &[Row] = &[
     load("R4", "get 32×16", &MILLION, traffic(GET, 32, 16)),
     load("W1", "set 1×1", &MILLION, traffic(SET, 1, 1)),

@@ -104,7 +104,7 @@ pub static THREE: Setup = Setup {
     members: 3,
     ..EMPTY
 };
-/// The tree is empty, because Apache ZooKeeper reads its log and writes a snapshot in each election.
+/// No tree, because Apache ZooKeeper reads its log and writes a snapshot in each election.
 pub static FAILOVER: Setup = Setup {
     name: "three servers without data",
     tree: None,

@@ -155,7 +155,7 @@ pub fn comparison_table(summaries: &[Summary]) -> String {
     format_table(&["Apache ZooKeeper", "Rookeeper", "ratio"], cells, summaries)
 }
 
-/// Formats a table of both releases of Apache ZooKeeper. Above a ratio of 1, the newer one is better.
+/// Formats a table of both releases of Apache ZooKeeper. A ratio above 1 favors the newer one.
 pub fn releases_table(summaries: &[Summary]) -> String {
     let mut text =
         String::from("| workload | metric | 3.9 | 3.10 | ratio |\n|---|---|--:|--:|--:|\n");

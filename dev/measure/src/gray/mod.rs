@@ -65,7 +65,7 @@ pub fn unrecorded(recorder: &Recorder, rounds: u32) -> Vec<&'static Scenario> {
     SCENARIOS.iter().filter(|it| !(0..rounds).all(|round| has(it.id, round))).collect()
 }
 
-/// Returns true if one of Rookeeper's times in the scenario's first round exceeds Apache ZooKeeper's.
+/// Returns true if a time of Rookeeper's in the first round exceeds Apache ZooKeeper's.
 pub fn is_behind(scenario: &Scenario, store: &RecordStore) -> bool {
     let records = store.newest(scenario.id);
     let time = |subject, metric| {

@@ -17,7 +17,7 @@ use crate::summary::{self, Summary};
 use crate::{gray, grid, published};
 
 /// Writes the main page and its plots below `docs`. Returns the ids of the rows without records.
-/// The page names those of its first table as not measured, and has the grid only if it is complete.
+/// The page names those of its first table as not measured, and omits an incomplete grid.
 ///
 /// # Errors
 /// Returns an error, and writes nothing, if one of the page's tables would be empty.
