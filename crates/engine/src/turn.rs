@@ -18,10 +18,6 @@ use crate::shared::Shared;
 /// while the rest of the batch is prepared.
 const EARLY_APPEND_TXNS: usize = 64;
 
-/// A batch of this size is proposed at once. Each time that a buffer grows, it takes twice its
-/// memory for a moment.
-const BATCH_BYTES_MAX: usize = 1 << 20;
-
 /// What a turn needs from the server or the simulator.
 pub trait Shell: Sink {
     /// The shell's own messages in the inbox.
@@ -77,8 +73,7 @@ impl<E> Engine<E> {
             if index % Tree::PREFETCH_MAX == 0 {
                 prefetch(&replica.tree, rest.as_slice());
             }
-            let is_awaited = core.prepared() >= EARLY_APPEND_TXNS && is_disk_idle(shared);
-            if is_awaited || core.prepared_bytes() >= BATCH_BYTES_MAX {
+            if core.prepared() >= EARLY_APPEND_TXNS && is_disk_idle(shared) {
                 flush(core, now, shell);
             }
 

@@ -50,12 +50,6 @@ impl ServerCore {
         self.role.preparer().map_or(0, |preparer| preparer.batch.len())
     }
 
-    /// The size of those transactions.
-    #[must_use]
-    pub fn prepared_bytes(&self) -> usize {
-        self.role.preparer().map_or(0, |preparer| preparer.batch.bytes())
-    }
-
     /// The number of znode changes that are prepared and not yet applied.
     #[must_use]
     pub fn pending_changes(&self) -> usize {
