@@ -92,8 +92,6 @@ public final class Recipes {
         switch (words[0]) {
             case "count-under":
                 return countUnder(path, words[2], words[3], Integer.parseInt(words[4]));
-            case "line-up":
-                return lineUp(path, Integer.parseInt(words[2]));
             case "lease":
                 LEASES.add(new InterProcessSemaphoreV2(client, path, Integer.parseInt(words[2])).acquire());
                 return "leased";
@@ -185,26 +183,6 @@ public final class Recipes {
             default:
                 throw new IllegalArgumentException(words[0]);
         }
-    }
-
-    /** So many at once wait for a lock, and give it back at once. */
-    private static String lineUp(String path, int count) throws Exception {
-        List<Thread> threads = new ArrayList<>();
-        for (int i = 0; i < count; i++) {
-            Thread thread = new Thread(() -> {
-                try {
-                    under("mutex", path, () -> null);
-                } catch (Exception e) {
-                    e.printStackTrace();
-                }
-            });
-            thread.start();
-            threads.add(thread);
-        }
-        for (Thread thread : threads) {
-            thread.join();
-        }
-        return "all had it";
     }
 
     /** Follows a service from the first time on, and waits until it has so many instances. */

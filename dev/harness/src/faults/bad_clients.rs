@@ -2,8 +2,6 @@
 
 use std::io::{self, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, getrlimit, setrlimit};
 
@@ -43,25 +41,4 @@ pub fn connect_bad_client(server: SocketAddr, number: usize) -> io::Result<TcpSt
     // The server may have disconnected already.
     let _ = stream.write_all(payload);
     Ok(stream)
-}
-
-/// Connects `count` misbehaving clients, spread evenly over `within`. They stay connected until the
-/// result is dropped.
-///
-/// # Errors
-/// Returns an error if a connection fails.
-pub fn connect_bad_clients(
-    server: SocketAddr,
-    count: usize,
-    within: Duration,
-) -> io::Result<Vec<TcpStream>> {
-    let begun = Instant::now();
-    let share = within / u32::try_from(count.max(1)).unwrap_or(u32::MAX);
-    let mut streams = Vec::with_capacity(count);
-    for number in 0..count {
-        let due = share * u32::try_from(number).unwrap_or(u32::MAX);
-        thread::sleep(due.saturating_sub(begun.elapsed()));
-        streams.push(connect_bad_client(server, number)?);
-    }
-    Ok(streams)
 }

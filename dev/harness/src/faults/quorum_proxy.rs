@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -21,9 +20,6 @@ pub type Link = (Id, Id);
 
 /// Size of the forwarding buffer, in bytes.
 const BATCH: usize = 64 << 10;
-
-/// Number of reads that a delayed connection holds before the proxy stops reading from it.
-const DELAYED_READS_MAX: usize = 4096;
 
 /// Forwards the traffic between members. Each member is configured with the proxy's ports for its
 /// peers.
@@ -41,8 +37,6 @@ struct ProxyState {
     /// For each held link, the number of bytes that may still pass.
     held: Mutex<BTreeMap<Link, usize>>,
     changed: Condvar,
-    /// The one-way delay of new connections.
-    delay: Mutex<Duration>,
     /// For each slow link, the time that a byte takes.
     byte_times: Mutex<BTreeMap<Link, Duration>>,
     has_ended: AtomicBool,
@@ -79,7 +73,6 @@ impl QuorumProxy {
         let state = ProxyState {
             held: Mutex::default(),
             changed: Condvar::new(),
-            delay: Mutex::default(),
             byte_times: Mutex::default(),
             has_ended: AtomicBool::new(false),
             record,
@@ -114,12 +107,6 @@ impl QuorumProxy {
     pub fn recorded(&self) -> Vec<Chunk> {
         let chunks = self.state.record.chunks.as_ref();
         chunks.map_or_else(Vec::new, |chunks| lock(chunks).clone())
-    }
-
-    /// Delays the bytes of later connections by `one_way` in each direction. Their bandwidth and
-    /// TCP's handshake are not affected.
-    pub fn delay_new_connections(&self, one_way: Duration) {
-        *lock(&self.state.delay) = one_way;
     }
 
     /// Limits the bandwidth of each connection of `link`.
@@ -227,10 +214,9 @@ fn forward(
     link: Link,
     connection: Connection,
     mut from: TcpStream,
-    to: TcpStream,
+    mut to: TcpStream,
     state: Arc<ProxyState>,
 ) {
-    let mut to = Outlet::new(to, *lock(&state.delay));
     thread::spawn(move || {
         let (mut bytes, mut free_at) = (vec![0; BATCH], Instant::now());
         loop {
@@ -240,77 +226,20 @@ fn forward(
                 break;
             }
             state.record.append(link, connection, &bytes[..read]);
-            if !to.send(&bytes[..read]) {
+            if to.write_all(&bytes[..read]).is_err() {
                 break;
             }
         }
-        // Dropping `to` propagates the close. The socket may be closed already.
+
+        // This propagates the close. Either socket may be closed already.
         let _ = from.shutdown(Shutdown::Read);
+        let _ = to.shutdown(Shutdown::Write);
     });
-}
-
-/// The writing end of one direction of a connection. Dropping it closes that direction, after all
-/// bytes that it has accepted.
-enum Outlet {
-    Direct(TcpStream),
-    /// A thread writes each read at its time.
-    Delayed(Duration, SyncSender<(Instant, Vec<u8>)>),
-}
-
-impl Outlet {
-    fn new(stream: TcpStream, delay: Duration) -> Outlet {
-        let mut direct = Outlet::Direct(stream);
-        if delay.is_zero() {
-            return direct;
-        }
-        let (sender, reads) = sync_channel::<(Instant, Vec<u8>)>(DELAYED_READS_MAX);
-        thread::spawn(move || {
-            for (due, bytes) in reads {
-                thread::sleep(due.saturating_duration_since(Instant::now()));
-                if !direct.send(&bytes) {
-                    break;
-                }
-            }
-        });
-        Outlet::Delayed(delay, sender)
-    }
-
-    /// Returns false if the connection is closed.
-    fn send(&mut self, bytes: &[u8]) -> bool {
-        match self {
-            Outlet::Direct(stream) => stream.write_all(bytes).is_ok(),
-            Outlet::Delayed(delay, reads) => {
-                reads.send((Instant::now() + *delay, bytes.to_vec())).is_ok()
-            }
-        }
-    }
-}
-
-impl Drop for Outlet {
-    fn drop(&mut self) {
-        if let Outlet::Direct(stream) = self {
-            // The socket may be closed already.
-            let _ = stream.shutdown(Shutdown::Write);
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn delayed_bytes_arrive_late_and_before_the_close() {
-        const DELAY: Duration = Duration::from_millis(50);
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-        let port = listener.local_addr().unwrap().port();
-        let proxy = QuorumProxy::new(&[[0; 2], [port; 2]], false).unwrap();
-        proxy.delay_new_connections(DELAY);
-        let ([link, _], begun) = (proxy.ports((1, 2)).unwrap(), Instant::now());
-        TcpStream::connect((Ipv4Addr::LOCALHOST, link)).unwrap().write_all(b"late").unwrap();
-        assert_eq!(io::read_to_string(listener.accept().unwrap().0).unwrap(), "late");
-        assert!(begun.elapsed() >= DELAY);
-    }
 
     #[test]
     fn held_bytes_arrive_after_release() {

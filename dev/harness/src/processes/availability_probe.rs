@@ -18,7 +18,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(1);
 /// Time to wait for a reply before trying the next server.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Time limit for a failover. Apache ZooKeeper needs half a minute with the benchmark's 5M znodes.
+/// Time limit for a failover. Apache ZooKeeper needs half a minute with 5M znodes.
 const DEADLINE: Duration = Duration::from_secs(90);
 
 const TIMEOUT_MS: i32 = 10_000;

@@ -22,7 +22,7 @@ use crate::processes::{ports, server_conditions};
 
 /// Time limit for a server to start serving, including log replay.
 const START_DEADLINE: Duration = Duration::from_secs(60);
-/// Apache ZooKeeper needs a minute to start with the benchmark's 5M znodes.
+/// Apache ZooKeeper needs a minute to start with 5M znodes.
 const JAVA_START_DEADLINE: Duration = Duration::from_secs(120);
 /// Since 3.9.4, an Apache server that loses its leader under load occasionally exits with this
 /// message. It reloads its log while the last transaction is still being applied, and mistakes that
@@ -234,14 +234,6 @@ impl Server {
         self.kill9()?;
         self.replace(Self::launch(&self.kind, &change(self.settings.clone()), self.port)?);
         Ok(())
-    }
-
-    /// Restarts the server and returns the time until it served.
-    pub fn respawn_timed(&mut self) -> Result<Duration> {
-        self.kill9()?;
-        let begun = Instant::now();
-        self.respawn()?;
-        Ok(self.wait_until_serving(Probe { interval: POLL_INTERVAL, ..FAST_PROBE })? - begun)
     }
 
     /// Restarts an Apache ZooKeeper server that exited with `KNOWN_JAVA_CRASH`, as a supervisor
