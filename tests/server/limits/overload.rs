@@ -67,10 +67,12 @@ fn a_stalled_disk_bounds_large_writes_and_leaves_readers_alone() -> Result<()> {
     let mut reader = Session::open(server.addr(), 40_000)?;
     reader.create("/data", b"", Persistent)?;
     raise_file_limit(0)?;
-    let mut writers = open_many(&server, 900)?;
+
+    // Each connection may buffer 32 KiB outside all budgets, so more would fill the memory anyway.
+    let mut writers = open_many(&server, 700)?;
     fs::write(server.folder().join(STALL_FILE), "")?;
 
-    // Each fits the buffers of its socket and one read, and together they exceed the memory.
+    // Each fits the buffers of its socket and one read, and together they exceed the budgets.
     let data = vec![7; 60_000];
     let set = encoded(&SetDataRequest { path: "/data".into(), data: Some(&data), version: -1 });
     for writer in &mut writers {
@@ -80,6 +82,9 @@ fn a_stalled_disk_bounds_large_writes_and_leaves_readers_alone() -> Result<()> {
     let is_loaded = || Ok(server.metric("zk_outstanding_requests")? > 50);
     wait_until("requests are in flight", DEADLINE, is_loaded)?;
     ensure!(reader.exists("/data", false)?.is_some());
+
+    let in_flight = server.metric("zk_outstanding_requests")?;
+    ensure!(in_flight < 350, "{in_flight} writes are in flight");
 
     fs::remove_file(server.folder().join(STALL_FILE))?;
     writers.iter_mut().try_for_each(|writer| writer.reply()?.into_body().map(drop))?;
