@@ -8,7 +8,7 @@ use tree::Tree;
 use wire::{Frames, OpCode, Reader, RequestHeader, path};
 
 use super::cost::{of_read, of_request};
-use super::read::{ReadContext, is_read, read};
+use super::read::{Read, ReadContext, is_read, read};
 use super::reply_tail::ReplyTail;
 use super::sink::Completion;
 use crate::replica::Replica;
@@ -23,9 +23,6 @@ const COST_BYTES: usize = 2 << 10;
 pub(super) fn cost(bytes: usize) -> usize {
     1 + bytes / COST_BYTES
 }
-
-/// The xid, operation and body of a read.
-type Read<'b> = (i32, OpCode, &'b [u8]);
 
 /// The reads at the front of a connection's input. The connection has nothing in flight, and that
 /// cannot change while its task serves them.
@@ -91,7 +88,7 @@ impl<'c, 'b> DirectReads<'c, 'b> {
 
         self.served += 1;
         let before = out.len();
-        let bytes_read = read(replica, &self.context, xid, op, body, out, &mut self.tail);
+        let bytes_read = read(replica, &self.context, (xid, op, body), out, &mut self.tail);
         let reply_bytes = out.len() - before + self.tail.as_ref().map_or(0, ReplyTail::wire_bytes);
 
         let cost_min = self.cost_min_of(&replica.tree, op, body);

@@ -47,6 +47,9 @@ const LONG_REPLY_BYTES: usize = 1 << 20;
 /// A longer one is measured first, and its memory is reserved.
 const UNRESERVED_DIVISOR: usize = 32;
 
+/// The xid, operation and body of a read.
+pub(super) type Read<'b> = (i32, OpCode, &'b [u8]);
+
 /// The identity of a reader, and the rules that apply to its reads.
 #[derive(Clone, Copy)]
 pub struct ReadContext<'a> {
@@ -155,9 +158,7 @@ pub(super) fn is_read(op: OpCode) -> bool {
 pub fn read(
     replica: &Replica,
     context: &ReadContext<'_>,
-    xid: i32,
-    op: OpCode,
-    body: &[u8],
+    (xid, op, body): Read<'_>,
     out: &mut Vec<u8>,
     tail: &mut Option<ReplyTail>,
 ) -> Option<usize> {

@@ -158,7 +158,8 @@ fn append_replies(
         let mut tail = None;
         for ((meta, body), answer) in requests.leading_reads().zip(answers.iter_mut()) {
             let before = out.len();
-            answer.bytes_read = read(cx.replica, &context, meta.xid, meta.op, body, out, &mut tail);
+            answer.bytes_read =
+                read(cx.replica, &context, (meta.xid, meta.op, body), out, &mut tail);
             answer.reply_bytes =
                 out.len() - before + tail.as_ref().map_or(0, ReplyTail::wire_bytes);
 

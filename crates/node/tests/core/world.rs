@@ -253,7 +253,7 @@ impl Harness {
             &client.identities,
         );
         let mut tail = None;
-        read(&self.replica, &context, *xid, *op, body, &mut client.outbox, &mut tail);
+        read(&self.replica, &context, (*xid, *op, body), &mut client.outbox, &mut tail);
         if let Some(tail) = tail {
             tail.write(&mut client.outbox);
         }
