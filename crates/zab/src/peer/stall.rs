@@ -90,7 +90,7 @@ impl<P: Clone> Peer<P> {
         }
 
         if self.role.failover_timeout_ms().is_none() {
-            self.leave_if_writes_wait(now_ms);
+            self.step_down_if_writes_wait(now_ms);
             return;
         }
 
@@ -109,20 +109,17 @@ impl<P: Clone> Peer<P> {
         });
     }
 
-    /// Without fast failover there is no hand-over. But a learner with a full queue reads no more
-    /// commits, and a leader that is far behind sends none.
-    fn leave_if_writes_wait(&mut self, now_ms: i64) {
-        let cause = if self.role.serving_link().is_some() {
-            ElectionCause::LeaderLost(LeaderLostReason::DiskStalled)
-        } else if self.role.leader().is_some() && self.detector.disk.is_behind {
-            ElectionCause::SteppedDown(StepDownReason::DiskStalled)
-        } else {
+    /// Without fast failover there is no hand-over, but all writes wait for a leader that is far
+    /// behind.
+    fn step_down_if_writes_wait(&mut self, now_ms: i64) {
+        if self.role.leader().is_none() || !self.detector.disk.is_behind {
             return;
-        };
+        }
 
         // The stall also makes this server abstain. It could otherwise be elected again.
         self.detector.disk.lower_threshold(WRITES_WAIT_MS_MAX);
         if self.detector.disk.is_stalled() {
+            let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
             self.start_election(now_ms, Some(cause));
         }
     }
