@@ -261,7 +261,9 @@ impl ServerCore {
             }
         }
 
-        if meta.op == OpCode::CloseSession {
+        // A held close ends with its connection, and a leader expires no session that is closing.
+        let may_be_dropped = connection.is_held() && self.role.preparer().is_some();
+        if meta.op == OpCode::CloseSession && !may_be_dropped {
             self.sessions.set_closing(session);
         }
         if connection.is_held()
