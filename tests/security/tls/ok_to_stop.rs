@@ -169,7 +169,9 @@ fn a_stalled_disk_of_an_idle_ensemble_with_local_sessions() -> Result<()> {
 #[test]
 fn a_sound_ensemble_gets_a_yes_for_each_restart_under_load() -> Result<()> {
     let mut members = Members::start(&ours(3))?;
-    let script = "while :; do echo \"set /load $RANDOM\"; done | \"$0\" shell --server \"$1\"";
+
+    // With `exec`, the process that the test kills is the shell, whose input then ends too.
+    let script = r#"exec "$0" shell --server "$1" < <(while echo "set /load 1"; do :; done)"#;
     members.run("create /load").expect_exit(0);
 
     for id in members.ensemble.leader_first()?.into_iter().rev() {
