@@ -1,6 +1,8 @@
 //! Identities, permissions and access control lists.
 
-use crate::jute::Text;
+use alloc::vec::Vec;
+
+use crate::jute::{DecodeError, Reader, Record, Text};
 
 /// Permission bits of an ACL entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,15 +23,37 @@ impl Perms {
     pub const ALL: i32 = 31;
 }
 
-records! {
-    /// An identity: an authentication scheme, and a name within that scheme.
-    pub struct Id<'a> {
-        /// `world`, `auth`, `digest`, `ip`, …; null is never valid, but must be readable.
-        pub scheme: Option<Text<'a>>,
-        /// The name; null is never valid, but must be readable.
-        pub id: Option<Text<'a>>,
+/// The encoding of `world:anyone`, which nearly every create has.
+const ANYONE: &[u8] = b"\0\0\0\x05world\0\0\0\x06anyone";
+
+/// An identity: an authentication scheme, and a name within that scheme.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Id<'a> {
+    /// `world`, `auth`, `digest`, `ip`, …; null is never valid, but must be readable.
+    pub scheme: Option<Text<'a>>,
+    /// The name; null is never valid, but must be readable.
+    pub id: Option<Text<'a>>,
+}
+
+impl<'a> Record<'a> for Id<'a> {
+    #[inline]
+    fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError> {
+        if input.skip(ANYONE) {
+            return Ok(Id::new("world", "anyone"));
+        }
+        Ok(Id { scheme: input.read()?, id: input.read()? })
     }
 
+    fn write(&self, out: &mut Vec<u8>) {
+        if self.is_anyone() {
+            return out.extend_from_slice(ANYONE);
+        }
+        self.scheme.write(out);
+        self.id.write(out);
+    }
+}
+
+records! {
     /// One entry of an access control list.
     pub struct Acl<'a> {
         /// Permission bits ([`Perms`]). Unknown bits are preserved.
@@ -56,6 +80,13 @@ impl<'a> Id<'a> {
     #[must_use]
     pub fn name(&self) -> &str {
         self.id.as_deref().unwrap_or_default()
+    }
+
+    /// True for `world:anyone`.
+    #[must_use]
+    #[inline]
+    pub fn is_anyone(&self) -> bool {
+        self.scheme() == "world" && self.name() == "anyone"
     }
 
     /// Converts to an identity that owns its strings.

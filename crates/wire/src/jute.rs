@@ -5,6 +5,8 @@ use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ascii::AsciiStr;
+
 /// A string field. Borrowed if the input is valid UTF-8. Otherwise owned, with U+FFFD for invalid
 /// sequences, as in Java.
 pub type Text<'a> = Cow<'a, str>;
@@ -97,10 +99,18 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// Returns a [`DecodeError`] if the record is malformed.
+    #[inline]
     pub fn read<R: Record<'a>>(&mut self) -> Result<R, DecodeError> {
         R::read(self)
     }
 
+    /// Consumes `expected` if the input continues with it. Returns whether it does.
+    #[inline]
+    pub(crate) fn skip(&mut self, expected: &[u8]) -> bool {
+        self.rest.strip_prefix(expected).inspect(|rest| self.rest = rest).is_some()
+    }
+
+    #[inline]
     fn take(&mut self, len: usize) -> Result<&'a [u8], DecodeError> {
         match self.rest.split_at_checked(len) {
             Some((taken, rest)) => {
@@ -125,6 +135,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// Returns an error if the length is invalid or the input is too short.
+    #[inline]
     pub fn buffer(&mut self) -> Result<Buffer<'a>, DecodeError> {
         let len: i32 = self.read()?;
         match u32::try_from(len) {
@@ -204,6 +215,7 @@ impl<'a> Record<'a> for Buffer<'a> {
     fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError> {
         input.buffer()
     }
+    #[inline]
     fn write(&self, out: &mut Vec<u8>) {
         match self {
             None => (-1i32).write(out),
@@ -230,6 +242,7 @@ impl<'a> Record<'a> for Option<Text<'a>> {
 
 /// A string that must not be null. All paths use this type (C-022).
 impl<'a> Record<'a> for Text<'a> {
+    #[inline]
     fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError> {
         input.buffer()?.map(text).ok_or(DecodeError::Null)
     }
@@ -272,8 +285,17 @@ impl<'a, R: Record<'a>> Record<'a> for Option<Vec<R>> {
 
 /// Decodes UTF-8 as Java does: each invalid sequence, including a whole encoded surrogate, becomes
 /// one U+FFFD.
+#[inline]
 pub fn text(bytes: &[u8]) -> Text<'_> {
-    match bstr::ByteSlice::to_str(bytes) {
+    // Nearly every string is short and ASCII, which takes a third of the time to check.
+    match AsciiStr::from_ascii(bytes) {
+        Ok(ascii) => Cow::Borrowed(ascii.as_str()),
+        Err(_) => unicode_text(bytes),
+    }
+}
+
+fn unicode_text(bytes: &[u8]) -> Text<'_> {
+    match core::str::from_utf8(bytes) {
         Ok(valid) => Cow::Borrowed(valid),
         Err(_) => Cow::Owned(lossy(bytes)),
     }
@@ -321,6 +343,7 @@ macro_rules! records {
         }
     };
     (@body $lt:lifetime { $($field:ident,)* }) => {
+        #[inline]
         fn read(input: &mut $crate::jute::Reader<$lt>) -> Result<Self, $crate::jute::DecodeError> {
             Ok(Self { $($field: input.read()?,)* })
         }

@@ -182,6 +182,7 @@ impl<'a> Txn<'a> {
     ///
     /// # Errors
     /// Returns an error if the record is malformed or `op` is not a transaction type.
+    #[inline]
     pub fn read(op: i32, input: &mut Reader<'a>) -> Result<Self, DecodeError> {
         let unknown = DecodeError::Unknown { what: "transaction type", value: op };
         Ok(match OpCode::from_code(op).ok_or(unknown)? {

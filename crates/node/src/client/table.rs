@@ -2,10 +2,12 @@
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::cell::Cell;
+use core::hash::BuildHasher;
 
 use base::{SessionId, Zxid};
 use foldhash::quality::FixedState;
-use hashbrown::HashMap;
+use hashbrown::{HashMap, HashTable};
 use tree::ConnId;
 use wire::{Id, OpCode, ReplyHeader, SessionTouch, TxnHeader, write_reply};
 
@@ -147,7 +149,10 @@ impl Connection {
 
 /// The connections, by id and by session.
 pub(crate) struct Connections {
-    by_id: HashMap<ConnId, Connection, FixedState>,
+    by_id: HashTable<Connection>,
+    /// The bucket of the last lookup, which may since hold another connection. A request needs its
+    /// connection several times, and a connection's requests come in runs.
+    last_bucket: Cell<usize>,
     by_session: HashMap<SessionId, ConnId, FixedState>,
     queued: Totals,
 }
@@ -155,7 +160,8 @@ pub(crate) struct Connections {
 impl Connections {
     pub(crate) fn new(hash_seed: u64) -> Connections {
         Connections {
-            by_id: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
+            by_id: HashTable::new(),
+            last_bucket: Cell::new(0),
             by_session: HashMap::with_hasher(FixedState::with_seed(hash_seed)),
             queued: Totals::default(),
         }
@@ -180,26 +186,43 @@ impl Connections {
             lease_state: LeaseState::Unleased,
         };
 
-        let previous = self.by_id.insert(conn, connection);
-        assert!(previous.is_none(), "a connection id is used twice");
+        assert!(self.get(conn).is_none(), "a connection id is used twice");
+        let hash = |connection: &Connection| self.by_session.hasher().hash_one(connection.state.id);
+        self.by_id.insert_unique(hash(&connection), connection, hash);
     }
 
+    #[inline]
+    fn find_bucket(&self, conn: ConnId) -> Option<usize> {
+        let last = self.last_bucket.get();
+        let is_last = self.by_id.get_bucket(last).is_some_and(|it| it.state.id == conn);
+        if is_last { Some(last) } else { self.look_up_bucket(conn) }
+    }
+
+    fn look_up_bucket(&self, conn: ConnId) -> Option<usize> {
+        let hash = self.by_session.hasher().hash_one(conn);
+        let bucket = self.by_id.find_bucket_index(hash, |it| it.state.id == conn)?;
+        self.last_bucket.set(bucket);
+        Some(bucket)
+    }
+
+    #[inline]
     pub(crate) fn get(&self, conn: ConnId) -> Option<&Connection> {
-        self.by_id.get(&conn)
+        self.by_id.get_bucket(self.find_bucket(conn)?)
     }
 
     /// The connection, and the totals that its queue keeps up to date.
+    #[inline]
     pub(crate) fn get_mut(&mut self, conn: ConnId) -> Option<(&mut Connection, &mut Totals)> {
-        Some((self.by_id.get_mut(&conn)?, &mut self.queued))
+        Some((self.by_id.get_bucket_mut(self.find_bucket(conn)?)?, &mut self.queued))
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Connection> {
-        self.by_id.values()
+        self.by_id.iter()
     }
 
     /// The ids of all connections, for a caller that changes the table.
     pub(crate) fn ids(&self) -> Vec<ConnId> {
-        self.by_id.keys().copied().collect()
+        self.iter().map(|connection| connection.state.id).collect()
     }
 
     /// The connection that serves a session.
@@ -224,7 +247,7 @@ impl Connections {
 
     /// Binds the connection to the session.
     pub(crate) fn attach(&mut self, conn: ConnId, session: SessionId, timeout_ms: i32) {
-        if let Some(connection) = self.by_id.get_mut(&conn) {
+        if let Some((connection, _)) = self.get_mut(conn) {
             debug_assert!(connection.session == SessionId::NONE, "a connection is attached twice");
             connection.session = session;
             connection.timeout_ms = timeout_ms;
@@ -249,7 +272,8 @@ impl Connections {
 
     /// Removes a connection and drops its requests. Also returns true if it served its session.
     pub(crate) fn remove(&mut self, conn: ConnId) -> Option<(Connection, bool)> {
-        let mut connection = self.by_id.remove(&conn)?;
+        let bucket = self.find_bucket(conn)?;
+        let (mut connection, _) = self.by_id.get_bucket_entry(bucket).ok()?.remove();
         connection.requests.clear(&mut self.queued);
 
         let was_serving = self.serving(connection.session) == Some(conn);
@@ -263,6 +287,6 @@ impl Connections {
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = ConnId> {
         self.by_session.clear();
         self.queued = Totals::default();
-        self.by_id.drain().map(|(conn, _)| conn)
+        self.by_id.drain().map(|connection| connection.state.id)
     }
 }

@@ -43,7 +43,7 @@ impl AppendBatch {
     }
 
     /// The entries with their zxids, as slices of the batch.
-    pub(crate) fn slices(&self) -> impl Iterator<Item = (Zxid, Bytes)> {
+    pub fn slices(&self) -> impl ExactSizeIterator<Item = (Zxid, Bytes)> {
         let mut start = 0;
         self.entries.iter().map(move |(zxid, end)| {
             let payload = self.bytes.slice(start..*end);

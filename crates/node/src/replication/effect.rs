@@ -94,6 +94,8 @@ pub enum Effect {
     Disconnect(ServerId, Option<PeerFault>),
     /// Sends a message on a link.
     Send(ServerId, PeerMessage),
+    /// Sends each entry of the batch on a link, as a PROPOSAL.
+    SendProposals(ServerId, AppendBatch),
     /// Brings a learner up to `view`: with a snapshot, or with a DIFF if the log on disk still has
     /// the missing transactions.
     SendSnapshot {

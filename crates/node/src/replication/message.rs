@@ -117,6 +117,12 @@ impl PeerMessage {
         }
     }
 
+    /// Appends what [`PeerMessage::write`] would for the PROPOSAL of an entry.
+    #[inline]
+    pub fn write_proposal(zxid: Zxid, entry: &[u8], out: &mut Vec<u8>) {
+        write(out, PacketKind::Proposal, zxid, Some(entry));
+    }
+
     /// Decodes a message from a learner.
     ///
     /// # Errors
@@ -390,7 +396,7 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
         Packet::Diff(zxid) => write(out, PacketKind::Diff, *zxid, None),
         Packet::Trunc(zxid) => write(out, PacketKind::Trunc, *zxid, None),
         Packet::Snap(zxid) => write(out, PacketKind::Snap, *zxid, None),
-        Packet::Proposal(zxid, entry) => write(out, PacketKind::Proposal, *zxid, Some(entry)),
+        Packet::Proposal(zxid, entry) => PeerMessage::write_proposal(*zxid, entry, out),
         Packet::Commit(zxid) => write(out, PacketKind::Commit, *zxid, None),
         Packet::Inform(zxid, entry) => write(out, PacketKind::Inform, *zxid, Some(entry)),
         Packet::CommitAndActivate(zxid, successor) => {

@@ -77,7 +77,7 @@ impl Replication {
     pub(crate) fn propose(&mut self, role: &mut Role, now: Now, batch: AppendBatch) {
         match self {
             Replication::Standalone(log) => log.propose(batch),
-            Replication::Quorum(member) => member.propose(role, now, &batch),
+            Replication::Quorum(member) => member.propose(role, now, batch),
         }
     }
 

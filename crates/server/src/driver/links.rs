@@ -154,6 +154,11 @@ impl PeerLinks {
             }
             Effect::Disconnect(peer, fault) => self.disconnect(peer, fault),
             Effect::Send(to, message) => self.send(to, &message),
+            Effect::SendProposals(to, batch) => {
+                if let Some(link) = self.link_to(to) {
+                    link.append_proposals(&batch);
+                }
+            }
             Effect::SendSnapshot { to, since, comparison, is_in_epoch, view } => {
                 // The job is queued even without a link, because it must end the view.
                 let to = self.link_to(to).map(|link| link.begin_sync());

@@ -320,7 +320,7 @@ impl Driver {
             writers: &mut state.writers,
             log_times: &mut state.log_times,
             completions: &mut state.completions,
-            used_links: Vec::new(),
+            used_link: None,
             recorder,
             quorum_metrics,
             turn: TurnMetrics::new(recorder, engine.core.mode(), started),

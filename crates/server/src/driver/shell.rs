@@ -6,7 +6,6 @@ use std::sync::atomic::Ordering;
 
 use base::{Now, ServerId};
 use engine::Shell;
-use node::zab::Packet;
 use node::{DiskOp, Effect, Input, PeerInput, PeerMessage, ServerCore, ServerMode, Sink};
 use parking_lot::Mutex;
 use tree::ConnId;
@@ -39,9 +38,9 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) writers: &'d mut WriterTracker,
     pub(crate) log_times: &'d mut LogTimes,
     pub(crate) completions: &'d mut Completions,
-    /// The links of the latest proposals and forwarded requests, which spare the next ones the
-    /// table's lock. Any other effect or event may replace a link, and so empties this.
-    pub(crate) used_links: Vec<Arc<Link>>,
+    /// The link of the latest forwarded request, which spares the next one the table's lock. Any
+    /// other effect or event may replace a link, and so empties this.
+    pub(crate) used_link: Option<Arc<Link>>,
     pub(crate) recorder: &'d Recorder,
     pub(crate) quorum_metrics: &'d mut QuorumMetrics,
     pub(crate) turn: TurnMetrics<'d>,
@@ -54,13 +53,12 @@ pub(crate) struct DriverShell<'d> {
 impl DriverShell<'_> {
     fn send_on_used_link(&mut self, to: ServerId, message: &PeerMessage) {
         let Some(links) = &self.driver.links else { return };
-        let write = |out: &mut Vec<u8>| message.write(links.me, out);
+        if self.used_link.as_ref().is_none_or(|link| link.peer != to) {
+            self.used_link = links.link_to(to);
+        }
 
-        if let Some(link) = self.used_links.iter().find(|link| link.peer == to) {
-            link.append(write);
-        } else if let Some(link) = links.link_to(to) {
-            link.append(write);
-            self.used_links.push(link);
+        if let Some(link) = &self.used_link {
+            link.append(|out| message.write(links.me, out));
         }
     }
 
@@ -82,7 +80,7 @@ impl Shell for DriverShell<'_> {
     type Event = Event;
 
     fn handle_event(&mut self, event: Event) -> Option<Input> {
-        self.used_links.clear();
+        self.used_link = None;
 
         match event {
             Event::Opened(client) => {
@@ -106,14 +104,12 @@ impl Shell for DriverShell<'_> {
     }
 
     fn execute(&mut self, effect: Effect, core: &ServerCore) {
-        // Most effects are these, and they concern neither the log nor the metrics.
-        if let Effect::Send(to, message) = &effect
-            && matches!(message, PeerMessage::Zab(Packet::Proposal(..)) | PeerMessage::Request(_))
-        {
+        // Most effects of a learner are these, and they concern neither the log nor the metrics.
+        if let Effect::Send(to, message @ PeerMessage::Request(_)) = &effect {
             self.send_on_used_link(*to, message);
             return;
         }
-        self.used_links.clear();
+        self.used_link = None;
 
         let driver = self.driver;
         let now_ms = self.now.mono_ms;

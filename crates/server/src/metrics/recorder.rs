@@ -180,6 +180,10 @@ impl Keyed {
         Self { set, key: key.into(), cells: Cells::new(), percentiles, is_released: false.into() }
     }
 
+    fn is_live(&self) -> bool {
+        !self.is_released.load(Relaxed)
+    }
+
     fn clear(&self) {
         self.cells.clear();
         if let Some(percentiles) = &self.percentiles {
@@ -197,13 +201,20 @@ pub struct Recorder {
     registry: Arc<Registry>,
     shard: Arc<Shard>,
     keys: RefCell<[Keys; SETS]>,
+    /// The last key of each set. Most servers have one busy namespace, which then needs no lookup.
+    last_keys: RefCell<[Option<Arc<Keyed>>; SETS]>,
 }
 
 impl Recorder {
     pub(super) fn new(registry: Arc<Registry>) -> Self {
         let shard = registry.take_shard();
         let KeyedSets(keys) = shard.keyed().clone();
-        Self { registry, shard, keys: RefCell::new(keys) }
+        Self {
+            registry,
+            shard,
+            keys: RefCell::new(keys),
+            last_keys: RefCell::new([const { None }; _]),
+        }
     }
 
     pub(super) fn belongs_to(&self, registry: &Arc<Registry>) -> bool {
@@ -370,28 +381,40 @@ impl Recorder {
         &self.shard
     }
 
+    #[inline]
     fn with_key(&self, set: Set, key: &[u8], record: impl FnOnce(&Keyed)) {
+        // A reset must clear the cells before they get this value.
         let shard = self.shard();
-        let is_live = |keyed: &Keyed| !keyed.is_released.load(Relaxed);
+
+        let last = &mut self.last_keys.borrow_mut()[set.index()];
+        if !last.as_ref().is_some_and(|last| last.key.as_bytes() == key && last.is_live()) {
+            *last = self.find_or_add_key(shard, set, key);
+        }
+        if let Some(keyed) = last {
+            record(keyed);
+        }
+    }
+
+    /// Returns `None` if the set cannot take the key.
+    fn find_or_add_key(&self, shard: &Shard, set: Set, key: &[u8]) -> Option<Arc<Keyed>> {
         let mut sets = self.keys.borrow_mut();
-        if let Some(keyed) = sets[set.index()].get(key).filter(|keyed| is_live(keyed)) {
-            return record(keyed);
+        if let Some(keyed) = sets[set.index()].get(key).filter(|keyed| keyed.is_live()) {
+            return Some(Arc::clone(keyed));
         }
 
         if sets[set.index()].len() >= SET_KEYS_MAX && shard.has_released.swap(false, Acquire) {
-            sets.iter_mut().for_each(|keys| keys.retain(|_, keyed| is_live(keyed)));
+            sets.iter_mut().for_each(|keys| keys.retain(|_, keyed| keyed.is_live()));
         }
 
         let keys = &mut sets[set.index()];
-        if keys.len() < SET_KEYS_MAX
-            && key.len() <= super::LABEL_BYTES_MAX
-            && let Ok(text) = str::from_utf8(key)
-        {
-            let keyed = Arc::new(Keyed::new(set, text));
-            record(&keyed);
-            shard.keyed().0[set.index()].insert(key.into(), Arc::clone(&keyed));
-            keys.insert(key.into(), keyed);
+        if keys.len() >= SET_KEYS_MAX || key.len() > super::LABEL_BYTES_MAX {
+            return None;
         }
+
+        let keyed = Arc::new(Keyed::new(set, str::from_utf8(key).ok()?));
+        shard.keyed().0[set.index()].insert(key.into(), Arc::clone(&keyed));
+        keys.insert(key.into(), Arc::clone(&keyed));
+        Some(keyed)
     }
 }
 

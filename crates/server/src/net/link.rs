@@ -13,7 +13,7 @@ use std::time::Duration;
 use base::ServerId;
 use bytes::BytesMut;
 use node::zab::Packet;
-use node::{Entry, LogPosition, PeerMessage};
+use node::{AppendBatch, Entry, LogPosition, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use storage::LogCursor;
 use tokio::sync::Notify;
@@ -167,11 +167,29 @@ impl Link {
             return;
         }
         outbox.append(write);
-        self.stats.sent.fetch_add(1, Ordering::Relaxed);
+        self.record_appended(&mut outbox, 1);
+    }
+
+    /// Like [`Link::append`], with a PROPOSAL for each entry of the batch.
+    pub(crate) fn append_proposals(&self, batch: &AppendBatch) {
+        let mut outbox = self.outbox.lock();
+        if outbox.is_closed {
+            return;
+        }
+
+        for ((zxid, _), entry) in batch.entries.iter().zip(batch.payloads()) {
+            outbox.append(|out| PeerMessage::write_proposal(*zxid, entry, out));
+        }
+        self.record_appended(&mut outbox, batch.entries.len() as u64);
+    }
+
+    fn record_appended(&self, outbox: &mut Outbox, packets: u64) {
+        self.stats.sent.fetch_add(packets, Ordering::Relaxed);
+
         let bytes = outbox.unsent_bytes();
         if bytes > MemoryBudget::LINK.bytes() + outbox.longest {
             tracing::warn!(server = self.peer.0, bytes, "peer send buffer full; closing link");
-            self.abort(&mut outbox);
+            self.abort(outbox);
         }
     }
 

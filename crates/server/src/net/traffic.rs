@@ -1,5 +1,6 @@
 //! Records traffic metrics for replies, events, reads and writes.
 
+use bstr::ByteSlice;
 use tree::{Change, ChangeKind};
 use wire::{ReplyHeader, path};
 
@@ -74,8 +75,9 @@ fn record_namespace(recorder: &Recorder, set: SummarySet, path: &[u8], bytes: us
 
 /// The first component of a path. It is not validated, because this runs for every read.
 fn namespace(path: &[u8]) -> Option<&[u8]> {
-    let mut names = path.strip_prefix(b"/")?.split(|byte| *byte == b'/');
-    names.next().filter(|namespace| !namespace.is_empty())
+    let names = path.strip_prefix(b"/")?;
+    let len = names.find_byte(b'/').unwrap_or(names.len());
+    (len > 0).then(|| &names[..len])
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::cell::RefCell;
 
-use wire::{Acl, ErrorCode, Id};
+use wire::{Acl, ErrorCode, Id, Perms};
 
 use crate::acl::auth::Authenticator;
 use crate::acl::table::AclList;
@@ -68,13 +68,18 @@ pub fn permits(
         let name = entry.id.name();
         let matches_id =
             |id: &Id<'_>| id.scheme() == scheme && schemes.matches(scheme, id.name(), name);
-        entry.perms & required != 0
-            && ((scheme == "world" && name == "anyone") || identities.iter().any(matches_id))
+        entry.perms & required != 0 && (entry.id.is_anyone() || identities.iter().any(matches_id))
     };
 
     // Check for the super user last. Most ACLs are open, so the identities are never read, which
     // saves a cache miss for each of thousands of watchers.
     acl.is_empty() || acl.iter().any(grants) || identities.iter().any(|id| id.scheme() == "super")
+}
+
+/// True for the list that grants everything to everyone. Nearly every znode has it.
+#[inline]
+pub(crate) fn is_open(acl: &[Acl<'_>]) -> bool {
+    matches!(acl, [Acl { perms: Perms::ALL, id }] if id.is_anyone())
 }
 
 /// Returns the ACL to store for a requested one: duplicates are removed, and `auth` is replaced by
@@ -89,6 +94,9 @@ pub(crate) fn effective_acl<'a>(
     identities: &[Id<'static>],
 ) -> Result<Vec<Acl<'a>>, ErrorCode> {
     let requested = requested.unwrap_or_default();
+    if is_open(requested) {
+        return Ok(Vec::from([Acl::world(Perms::ALL)]));
+    }
     if requested.len() > ACL_ENTRIES_MAX {
         return Err(ErrorCode::InvalidAcl);
     }

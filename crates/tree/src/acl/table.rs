@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use wire::{Acl, Record};
 
+use crate::acl::permission::is_open;
 use crate::sharded::ShardedMap;
 
 /// A node's access control list, shared by all nodes that have the same one.
@@ -38,6 +39,8 @@ pub(crate) struct AclTable {
     free: Vec<u32>,
     by_bytes: ShardedMap<Box<[u8]>, u32>,
     open: AclList,
+    /// The id of the stored list that equals `open`, if there is one.
+    stored_open: Option<AclId>,
     scratch: Vec<u8>,
 }
 
@@ -48,6 +51,7 @@ impl AclTable {
             free: Vec::new(),
             by_bytes: ShardedMap::new(hash_seed),
             open: Arc::from([Acl::world(wire::Perms::ALL)]),
+            stored_open: None,
             scratch: Vec::new(),
         }
     }
@@ -55,6 +59,10 @@ impl AclTable {
     /// Adds a reference to the list, and stores the list if it is new.
     pub(crate) fn acquire(&mut self, list: Option<&[Acl<'_>]>) -> AclId {
         let Some(list) = list else { return AclId::OPEN };
+
+        if let Some(id) = self.stored_open.filter(|_| is_open(list)) {
+            return self.add_ref(id);
+        }
 
         self.scratch.clear();
         for acl in list {
@@ -64,11 +72,7 @@ impl AclTable {
             Some(id) => *id,
             None => self.insert(list),
         };
-
-        if let Some(entry) = &mut self.entries[id as usize] {
-            entry.ref_count += 1;
-        }
-        AclId(id)
+        self.add_ref(AclId(id))
     }
 
     /// Adds a reference to a list that is already in use.
@@ -94,6 +98,9 @@ impl AclTable {
         });
         self.entries[id as usize] = Some(entry);
         self.by_bytes.insert(encoded, id);
+        if is_open(list) {
+            self.stored_open = Some(AclId(id));
+        }
         id
     }
 
@@ -111,6 +118,7 @@ impl AclTable {
             self.by_bytes.remove(&entry.encoded);
             *slot = None;
             self.free.push(id.0);
+            self.stored_open.take_if(|open| *open == id);
         }
     }
 
@@ -144,5 +152,18 @@ mod tests {
         assert_eq!(table.all().count(), 0);
         assert_eq!(table.acquire(Some(&[Acl::world(2)])).number(), 1);
         assert_eq!(table.acquire(None).number(), -1);
+    }
+
+    #[test]
+    fn freed_id_of_the_open_list_can_name_another_list() {
+        let mut table = AclTable::new(1);
+        let open = [Acl::world(wire::Perms::ALL)];
+        let freed = table.acquire(Some(&open));
+        table.release(freed);
+        assert_eq!(table.acquire(Some(&[Acl::world(1)])), freed);
+
+        let id = table.acquire(Some(&open));
+        assert_eq!(table.list(id)[..], open);
+        assert_eq!(table.acquire(Some(&open)), id);
     }
 }

@@ -116,9 +116,9 @@ impl Tree {
     /// Creates a tree that has only a root.
     pub(crate) fn root_only(options: Options) -> Tree {
         let stat = StatPersisted::default();
-        let prefix = digest::prefix("", Some(b""));
-        let root =
-            Content { name: "", data: Some(b""), stat, acl: AclId::OPEN, digest_prefix: prefix };
+        let digest = NodeDigest::of("", Some(b""), &stat);
+        let crc = if options.digest_disabled { 0 } else { digest.0 };
+        let root = Content { name: "", data: Some(b""), stat, acl: AclId::OPEN, crc };
 
         Tree {
             options,
@@ -131,7 +131,7 @@ impl Tree {
             reapable: BTreeSet::new(),
             ttl_changes: TtlChanges::default(),
             limited: LimitedPaths::default(),
-            digest: if options.digest_disabled { 0 } else { digest::contribution(prefix, &stat) },
+            digest: crc.into(),
             last_zxid: Zxid::ZERO,
             digest_log: VecDeque::new(),
             path_bytes: 1,
@@ -392,6 +392,7 @@ impl Tree {
         }
     }
 
+    #[inline]
     pub(crate) fn node_ref(&self, id: NodeId) -> NodeRef<'_> {
         NodeRef { tree: self, id, node: self.store.node(id) }
     }
@@ -426,10 +427,10 @@ impl Tree {
     /// Like `insert_node`, but does not add the node to the index.
     pub(crate) fn insert_unindexed(&mut self, parent: NodeId, new_node: &NewNode<'_>) -> NodeId {
         let NewNode { path, name, data, acl, stat, digest } = *new_node;
-        let content = Content { name, data, stat, acl, digest_prefix: digest.prefix };
+        let content = Content { name, data, stat, acl, crc: digest.0 };
         let id = self.store.insert(parent, &content);
 
-        self.digest = self.digest.wrapping_add(digest.contribution);
+        self.digest = self.digest.wrapping_add(digest.0.into());
         self.has_portable_digest &= name.is_ascii();
 
         let data_len = data.map_or(0, <[u8]>::len);
@@ -458,11 +459,7 @@ impl Tree {
         let stat = node.stat();
         let data_len = node.data_len();
         let acl = node.acl();
-
-        if self.is_in_digest(path) {
-            let removed = digest::contribution(node.digest_prefix(), &stat);
-            self.digest = self.digest.wrapping_sub(removed);
-        }
+        self.digest = self.digest.wrapping_sub(node.crc().into());
 
         // The totals read the node, so they are updated while the store still holds it.
         self.totals.record_removal(&self.store, id);
@@ -504,27 +501,30 @@ impl Tree {
     ) {
         let node = self.store.node(id);
         let before = node.stat();
-        let prefix = node.digest_prefix();
+        let old_crc = node.crc();
 
         let mut after = before;
         f(&mut after);
-        self.store.set_stat(id, &after);
-        self.update_digest(path, (prefix, &before), (prefix, &after));
+
+        let is_in_digest = self.is_in_digest(path);
+        let crc = if is_in_digest { digest::with_new_stat(old_crc, &before, &after) } else { 0 };
+        self.store.set_stat(id, &after, crc);
+        self.digest = digest::replace(self.digest, old_crc, crc);
     }
 
-    /// Replaces a node's data, changes its stat, and updates the digest. Returns the length of the
-    /// old data in bytes.
+    /// Replaces a node's data, changes its stat, and updates the digest.
     pub(crate) fn update_data(
         &mut self,
         id: NodeId,
         path: &str,
         data: Option<&[u8]>,
         f: impl FnOnce(&mut StatPersisted),
-    ) -> usize {
-        self.update_hashed_data(id, path, data, self.digest_prefix(path, data), f)
+    ) {
+        self.update_hashed_data(id, path, data, self.digest_prefix(path, data), f);
     }
 
-    /// Like `update_data`, with the [`Tree::digest_prefix`] of the path and the new data.
+    /// Like `update_data`, with the [`Tree::digest_prefix`] of the path and the new data. Returns
+    /// the length of the old data in bytes, and the new stat.
     pub(crate) fn update_hashed_data(
         &mut self,
         id: NodeId,
@@ -532,17 +532,18 @@ impl Tree {
         data: Option<&[u8]>,
         prefix: u32,
         f: impl FnOnce(&mut StatPersisted),
-    ) -> usize {
+    ) -> (usize, StatPersisted) {
         debug_assert_eq!(prefix, self.digest_prefix(path, data), "wrong CRC for {path}");
 
         let node = self.store.node(id);
-        let before = node.stat();
-        let old_prefix = node.digest_prefix();
+        let mut stat = node.stat();
+        let old_crc = node.crc();
         let old_len = node.data_len();
 
-        let mut after = before;
-        f(&mut after);
-        self.store.set(id, data, &after, prefix);
+        f(&mut stat);
+        let NodeDigest(crc) = self.digest_of(path, prefix, &stat);
+        self.store.set(id, data, &stat, crc);
+        self.digest = digest::replace(self.digest, old_crc, crc);
 
         let new_len = data.map_or(0, <[u8]>::len);
         if new_len != old_len {
@@ -553,22 +554,7 @@ impl Tree {
             self.totals.record_change(&self.store, self.store.node(id).links().parent, change);
         }
 
-        self.update_digest(path, (old_prefix, &before), (prefix, &after));
-        old_len
-    }
-
-    /// Replaces a node's old contribution to the digest with its new one.
-    fn update_digest(
-        &mut self,
-        path: &str,
-        before: (u32, &StatPersisted),
-        after: (u32, &StatPersisted),
-    ) {
-        if self.is_in_digest(path) {
-            let removed = digest::contribution(before.0, before.1);
-            let added = digest::contribution(after.0, after.1);
-            self.digest = self.digest.wrapping_sub(removed).wrapping_add(added);
-        }
+        (old_len, stat)
     }
 
     /// The CRC-32 of path and data, or 0 if the node is not part of the digest.
@@ -576,12 +562,12 @@ impl Tree {
         if self.is_in_digest(path) { digest::prefix(path, data) } else { 0 }
     }
 
-    /// A new node's contribution to the digest.
+    /// The contribution to the digest of a node with this [`Tree::digest_prefix`].
     pub(crate) fn digest_of(&self, path: &str, prefix: u32, stat: &StatPersisted) -> NodeDigest {
         if !self.is_in_digest(path) {
             return NodeDigest::default();
         }
-        NodeDigest { prefix, contribution: digest::contribution(prefix, stat) }
+        NodeDigest(digest::contribution(prefix, stat))
     }
 
     /// True if the node at `path` is part of the digest.
@@ -653,8 +639,13 @@ impl<'t> NodeRef<'t> {
     /// The node's stat as clients see it.
     #[must_use]
     pub fn stat(&self) -> Stat {
+        self.show(&self.node.stat())
+    }
+
+    /// Like [`NodeRef::stat`], for a caller that has the stored stat already.
+    #[inline]
+    pub(crate) fn show(&self, stat: &StatPersisted) -> Stat {
         let node = self.node;
-        let stat = node.stat();
         let owner = Owner::read(stat.ephemeral_owner, self.tree.options.types);
         let length = i32::try_from(node.data_len()).unwrap_or(i32::MAX);
         let children = i32::try_from(node.links().children).unwrap_or(i32::MAX);
@@ -757,8 +748,8 @@ impl<'t> NodeRef<'t> {
         self.node.links().parent
     }
 
-    /// The cached CRC-32 of path and data.
-    pub(crate) fn digest_prefix(&self) -> u32 {
-        self.node.digest_prefix()
+    /// The node's contribution to the digest, or 0 if it is excluded.
+    pub(crate) fn crc(&self) -> u32 {
+        self.node.crc()
     }
 }

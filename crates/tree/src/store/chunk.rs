@@ -27,7 +27,7 @@ pub(crate) struct Content<'a> {
     pub(crate) data: Option<&'a [u8]>,
     pub(crate) stat: StatPersisted,
     pub(crate) acl: AclId,
-    pub(crate) digest_prefix: u32,
+    pub(crate) crc: u32,
 }
 
 /// The minimum spare capacity of a full chunk: enough for the first update of four nodes. Without
@@ -89,8 +89,8 @@ impl<'a> Node<'a> {
         self.record.acl()
     }
 
-    pub(crate) fn digest_prefix(self) -> u32 {
-        self.record.digest_prefix()
+    pub(crate) fn crc(self) -> u32 {
+        self.record.crc()
     }
 
     pub(crate) fn stat(self) -> StatPersisted {
@@ -110,6 +110,7 @@ impl<'a> Node<'a> {
         }
     }
 
+    #[inline]
     pub(crate) fn data(self) -> Option<&'a [u8]> {
         match self.large() {
             None => self.record.data(),
@@ -266,8 +267,10 @@ impl Chunk {
         }
     }
 
-    pub(crate) fn set_stat(&mut self, slot: usize, stat: &StatPersisted) {
-        if record::overwrite_stat(self.record_mut(slot), stat) {
+    pub(crate) fn set_stat(&mut self, slot: usize, stat: &StatPersisted, crc: u32) {
+        let record = self.record_mut(slot);
+        record::overwrite_crc(record, crc);
+        if record::overwrite_stat(record, stat) {
             return;
         }
 
@@ -284,15 +287,9 @@ impl Chunk {
     }
 
     /// Replaces data and stat.
-    pub(crate) fn set(
-        &mut self,
-        slot: usize,
-        data: Option<&[u8]>,
-        stat: &StatPersisted,
-        digest_prefix: u32,
-    ) {
+    pub(crate) fn set(&mut self, slot: usize, data: Option<&[u8]>, stat: &StatPersisted, crc: u32) {
         let record = self.record_mut(slot);
-        record::overwrite_digest_prefix(record, digest_prefix);
+        record::overwrite_crc(record, crc);
         if record::overwrite(record, data, stat) {
             return;
         }
@@ -301,21 +298,15 @@ impl Chunk {
             && old.len() == new.len()
         {
             old.copy_from_slice(new);
-            self.set_stat(slot, stat);
+            self.set_stat(slot, stat, crc);
             return;
         }
 
-        self.repack(slot, data, stat, digest_prefix);
+        self.repack(slot, data, stat, crc);
     }
 
     /// Replaces data and stat with a new record, which may have another size.
-    fn repack(
-        &mut self,
-        slot: usize,
-        data: Option<&[u8]>,
-        stat: &StatPersisted,
-        digest_prefix: u32,
-    ) {
+    fn repack(&mut self, slot: usize, data: Option<&[u8]>, stat: &StatPersisted, crc: u32) {
         let node = self.node(slot);
         let links = node.links();
         let acl = node.acl();
@@ -323,7 +314,7 @@ impl Chunk {
 
         // A long name is part of the large entry, so that is freed only after the name is copied.
         self.free_large(slot);
-        let content = Content { name: &name, data, stat: *stat, acl, digest_prefix };
+        let content = Content { name: &name, data, stat: *stat, acl, crc };
         let mut packed = Vec::with_capacity(record::RECORD_MAX);
         pack(&content, links, &mut self.large, &mut packed);
         self.put(slot, &packed);
@@ -401,9 +392,9 @@ impl Large {
 
 /// Appends a node's record to `out`. A name or data too long for a record goes to `large`.
 fn pack(content: &Content<'_>, links: Links, large: &mut Option<Box<Large>>, out: &mut Vec<u8>) {
-    let Content { name, data, stat, acl, digest_prefix } = content;
+    let Content { name, data, stat, acl, crc } = content;
     let name = name.as_bytes();
-    let head = Header { links, acl: *acl, digest_prefix: *digest_prefix };
+    let head = Header { links, acl: *acl, crc: *crc };
     if record::is_small(name, *data) {
         record::put_small(&head, name, *data, stat, out);
         return;
@@ -492,14 +483,14 @@ mod tests {
     fn large_value_is_overwritten_unless_a_view_shares_it() {
         let (mut chunk, stat) = (Chunk::new(), StatPersisted::default());
         let data = Some(&[1; 300][..]);
-        let content = Content { name: "n", data, stat, acl: AclId::OPEN, digest_prefix: 0 };
+        let content = Content { name: "n", data, stat, acl: AclId::OPEN, crc: 0 };
         chunk.insert(0, &content, Links::NONE, CHUNK);
         let shared = chunk.large_of(0).unwrap().clone();
         for (byte, version) in [(2, 0), (3, 1), (4, 2)] {
             let stat = StatPersisted { version, ..stat };
             chunk.set(0, Some(&[byte; 300]), &stat, byte.into());
             assert_eq!(observed(&chunk, 0), ("n".into(), Some(vec![byte; 300]), stat));
-            assert_eq!(chunk.node(0).digest_prefix(), u32::from(byte));
+            assert_eq!(chunk.node(0).crc(), u32::from(byte));
         }
         assert_eq!(Some(&shared[..]), data);
     }
@@ -521,7 +512,7 @@ mod tests {
                         data: new_data.as_deref(),
                         stat: new_stat,
                         acl: AclId::OPEN,
-                        digest_prefix: 0,
+                        crc: 0,
                     };
                     chunk.insert(index, &content, Links::NONE, CHUNK);
                     *free = Some((name, new_data, new_stat));
@@ -531,7 +522,7 @@ mod tests {
                     *taken = None;
                 }
                 Some((_, _, stat)) if random.one_in(3) => {
-                    chunk.set_stat(index, &new_stat);
+                    chunk.set_stat(index, &new_stat, 0);
                     *stat = new_stat;
                 }
                 Some((_, data, stat)) => {
@@ -549,8 +540,7 @@ mod tests {
         let mut model: Vec<Option<Observed>> = vec![None; CHUNK];
         for (slot, expected) in model.iter_mut().enumerate() {
             let (data, stat) = (vec![1; if slot == 5 { 2000 } else { 100 }], Default::default());
-            let content =
-                Content { name: "n", data: Some(&data), stat, acl: AclId::OPEN, digest_prefix: 0 };
+            let content = Content { name: "n", data: Some(&data), stat, acl: AclId::OPEN, crc: 0 };
             chunk.insert(slot, &content, Links::NONE, CHUNK);
             *expected = (slot % 5 == 0).then(|| ("n".into(), Some(data), stat));
         }
@@ -572,7 +562,7 @@ mod tests {
                 data: Some(&[1; 100]),
                 stat,
                 acl: AclId::OPEN,
-                digest_prefix: 0,
+                crc: 0,
             };
             chunk.insert(index, &content, Links::NONE, CHUNK);
         }

@@ -65,13 +65,8 @@ mod tests {
             let name = "n".repeat(name_bytes);
             let data = vec![0; data_bytes as usize];
             let stat = StatPersisted { pzxid: Zxid(1), cversion: 1, ..StatPersisted::default() };
-            let content = Content {
-                name: &name,
-                data: Some(&data),
-                stat,
-                acl: AclId::OPEN,
-                digest_prefix: 0,
-            };
+            let content =
+                Content { name: &name, data: Some(&data), stat, acl: AclId::OPEN, crc: 0 };
 
             let mut chunk = Chunk::new();
             for slot in 0..CHUNK {

@@ -188,19 +188,13 @@ impl Store {
         self.chunk_mut(id).set_acl(id.slot(), acl)
     }
 
-    pub(crate) fn set_stat(&mut self, id: NodeId, stat: &StatPersisted) {
-        self.chunk_mut(id).set_stat(id.slot(), stat);
+    pub(crate) fn set_stat(&mut self, id: NodeId, stat: &StatPersisted, crc: u32) {
+        self.chunk_mut(id).set_stat(id.slot(), stat, crc);
     }
 
     /// Replaces data and stat.
-    pub(crate) fn set(
-        &mut self,
-        id: NodeId,
-        data: Option<&[u8]>,
-        stat: &StatPersisted,
-        digest_prefix: u32,
-    ) {
-        self.chunk_mut(id).set(id.slot(), data, stat, digest_prefix);
+    pub(crate) fn set(&mut self, id: NodeId, data: Option<&[u8]>, stat: &StatPersisted, crc: u32) {
+        self.chunk_mut(id).set(id.slot(), data, stat, crc);
     }
 
     fn relink(&mut self, id: NodeId, f: impl FnOnce(&mut Links)) {
@@ -208,6 +202,7 @@ impl Store {
     }
 
     /// Returns the node's chunk for changing that node, after saving its pre-image for each view.
+    #[inline]
     fn chunk_mut(&mut self, id: NodeId) -> &mut Chunk {
         let chunk = &mut self.chunks[id.chunk()];
         mutant!(SnapshotHasLaterWrites, return chunk);
@@ -441,7 +436,7 @@ mod tests {
 
     fn node(name: &str) -> Content<'_> {
         let stat = StatPersisted::default();
-        Content { name, data: None, stat, acl: AclId::OPEN, digest_prefix: 0 }
+        Content { name, data: None, stat, acl: AclId::OPEN, crc: 0 }
     }
 
     fn add(store: &mut Store, parent: NodeId, path: &str) -> NodeId {

@@ -1,7 +1,7 @@
 //! The packed in-memory format of a node.
 //!
 //! ```text
-//! record: u16 length | links | u32 ACL | u32 digest prefix | flags | u8 name length | name | stat
+//! record: u16 length | links | u32 ACL | u32 CRC | flags | u8 name length | name | stat
 //!         | data, or overflow if LARGE
 //! links:  u32 parent | u32 first child | u32 next | u32 previous | u32 number of children
 //! overflow: u8 index of the entry with the data | u32 length of a LONG_NAME before that data
@@ -54,15 +54,15 @@ impl Links {
 pub(crate) struct Header {
     pub(crate) links: Links,
     pub(crate) acl: AclId,
-    /// The CRC-32 of path and data, cached for the digest.
-    pub(crate) digest_prefix: u32,
+    /// The CRC-32 of path, data and stat, which the node adds to the digest.
+    pub(crate) crc: u32,
 }
 
 const LINKS_LEN: usize = 20;
 const LINKS_AT: usize = 2;
 const ACL_AT: usize = LINKS_AT + LINKS_LEN;
-const PREFIX_AT: usize = ACL_AT + 4;
-const FLAGS_AT: usize = PREFIX_AT + 4;
+const CRC_AT: usize = ACL_AT + 4;
+const FLAGS_AT: usize = CRC_AT + 4;
 const NAME_LEN_AT: usize = FLAGS_AT + 1;
 const NAME_AT: usize = NAME_LEN_AT + 1;
 pub(super) const OVERFLOW_LEN: usize = 5;
@@ -161,7 +161,7 @@ fn put(
     out.extend_from_slice(&len.expect("a record is shorter than 64 KiB").to_le_bytes());
     out.extend_from_slice(&header.links.pack());
     out.extend_from_slice(&header.acl.0.to_le_bytes());
-    out.extend_from_slice(&header.digest_prefix.to_le_bytes());
+    out.extend_from_slice(&header.crc.to_le_bytes());
 
     let name_len = u8::try_from(name.len()).expect("an inline name fits in 255 bytes");
     out.extend_from_slice(&[flags, name_len]);
@@ -181,11 +181,11 @@ pub(crate) fn overwrite_links(record: &mut [u8], links: &Links) {
 }
 
 pub(crate) fn overwrite_acl(record: &mut [u8], acl: AclId) {
-    record[ACL_AT..PREFIX_AT].copy_from_slice(&acl.0.to_le_bytes());
+    record[ACL_AT..CRC_AT].copy_from_slice(&acl.0.to_le_bytes());
 }
 
-pub(crate) fn overwrite_digest_prefix(record: &mut [u8], digest_prefix: u32) {
-    record[PREFIX_AT..FLAGS_AT].copy_from_slice(&digest_prefix.to_le_bytes());
+pub(crate) fn overwrite_crc(record: &mut [u8], crc: u32) {
+    record[CRC_AT..FLAGS_AT].copy_from_slice(&crc.to_le_bytes());
 }
 
 /// Overwrites the stat in place if the new one has the same layout. Returns whether it did.
@@ -230,7 +230,7 @@ pub(crate) struct Record<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Record<'a> {
     pub(crate) fn header(self) -> Header {
-        Header { links: self.links(), acl: self.acl(), digest_prefix: self.digest_prefix() }
+        Header { links: self.links(), acl: self.acl(), crc: self.crc() }
     }
 
     pub(crate) fn links(self) -> Links {
@@ -250,8 +250,8 @@ impl<'a> Record<'a> {
         AclId(self.int(ACL_AT))
     }
 
-    pub(crate) fn digest_prefix(self) -> u32 {
-        self.int(PREFIX_AT)
+    pub(crate) fn crc(self) -> u32 {
+        self.int(CRC_AT)
     }
 
     fn int(self, at: usize) -> u32 {
@@ -393,7 +393,7 @@ mod tests {
             children: 5,
         },
         acl: AclId(6),
-        digest_prefix: 0xfedc_ba98,
+        crc: 0xfedc_ba98,
     };
 
     #[test]
@@ -403,9 +403,9 @@ mod tests {
         assert_eq!(Record(&bytes).header(), HEAD);
         overwrite_links(&mut bytes, &Links::NONE);
         overwrite_acl(&mut bytes, AclId::OPEN);
-        overwrite_digest_prefix(&mut bytes, 7);
+        overwrite_crc(&mut bytes, 7);
         let record = Record(&bytes);
-        let header = Header { links: Links::NONE, acl: AclId::OPEN, digest_prefix: 7 };
+        let header = Header { links: Links::NONE, acl: AclId::OPEN, crc: 7 };
         assert_eq!((record.header(), record.stat()), (header, stat(VERSIONED)));
         assert_eq!((record.name(), record.data()), (&b"name"[..], Some(&b"data"[..])));
         bytes.extend_from_slice(b"next");

@@ -333,7 +333,7 @@ impl Tree {
         self.ttl_changes.created += u64::from(matches!(creation.owner, Owner::Ttl(_)));
 
         // Read the stat first: the quota update overwrites a new stats node at once.
-        let stat = self.node_ref(id).stat();
+        let stat = self.node_ref(id).show(&stat);
         self.quota_after_create(parent, name, path, data);
 
         on_change(Change {
@@ -430,7 +430,7 @@ impl Tree {
 
         let prefix =
             hint.map_or_else(|| self.digest_prefix(&set.path, set.data), |hint| hint.digest_prefix);
-        let old_len = self.update_hashed_data(id, &set.path, set.data, prefix, |stat| {
+        let (old_len, stat) = self.update_hashed_data(id, &set.path, set.data, prefix, |stat| {
             stat.version = set.version;
             stat.mzxid = header.zxid;
             stat.mtime = header.time_ms;
@@ -449,7 +449,7 @@ impl Tree {
             parent,
             store: &self.store,
         });
-        Outcome::Set(node.stat())
+        Outcome::Set(node.show(&stat))
     }
 
     /// Publishes the ensemble's members in `/zookeeper/config`. Each server does this locally,
@@ -542,6 +542,7 @@ impl Tree {
         Outcome::Multi(outcomes)
     }
 
+    #[inline]
     fn acl_of(&self, id: NodeId) -> &AclList {
         self.acls.list(self.store.node(id).acl())
     }

@@ -65,14 +65,12 @@ impl DigestForecast {
             Txn::CreateTtl(create) => self.create(tree, header, &Creation::with_ttl(create)),
             Txn::Delete(delete) | Txn::DeleteContainer(delete) => self.delete(tree, &delete.path),
             Txn::SetData(set) => self.update(tree, &set.path, |node| {
-                node.digest_prefix = tree.digest_prefix(&set.path, set.data);
-                node.stat.version = set.version;
-                node.stat.mzxid = header.zxid;
-                node.stat.mtime = header.time_ms;
+                let prefix = tree.digest_prefix(&set.path, set.data);
+                node.set_data(prefix, set.version, header.zxid, header.time_ms);
             }),
-            Txn::SetAcl(set) => {
-                self.update(tree, &set.path, |node| node.stat.aversion = set.version)
-            }
+            Txn::SetAcl(set) => self.update(tree, &set.path, |node| {
+                node.update_stat(|stat| stat.aversion = set.version)
+            }),
             Txn::CloseSession(_) => {
                 let paths = self.overlay.ephemerals(tree, header.session);
                 paths.iter().try_for_each(|path| self.delete(tree, path))
@@ -100,13 +98,10 @@ impl DigestForecast {
 
         let parent_path = parent_of(path)?;
         let mut parent = self.overlay.node(tree, parent_path)?;
-        count_child(&mut parent.stat, creation.parent_cversion, header.zxid);
-        let node = PendingNode {
-            stat: creation.stat(header),
-            digest_prefix: tree.digest_prefix(path, creation.data),
-            digest_contribution: 0,
-            ..parent.clone()
-        };
+        parent.update_stat(|stat| count_child(stat, creation.parent_cversion, header.zxid));
+
+        let prefix = tree.digest_prefix(path, creation.data);
+        let node = PendingNode::new(creation.stat(header), parent.acl.clone(), prefix, 0);
 
         self.overlay.change(tree, parent_path, header.zxid, parent);
         self.overlay.change(tree, path, header.zxid, node);
@@ -116,7 +111,7 @@ impl DigestForecast {
 
     fn delete(&mut self, tree: &Tree, path: &str) -> Result<(), ErrorCode> {
         let zxid = self.last;
-        self.update(tree, parent_of(path)?, |parent| parent.stat.pzxid = zxid)?;
+        self.update(tree, parent_of(path)?, |parent| parent.update_stat(|stat| stat.pzxid = zxid))?;
         self.update(tree, path, |node| node.exists = false)
     }
 

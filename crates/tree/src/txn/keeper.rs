@@ -127,7 +127,7 @@ impl Preparer<'_> {
         let node = overlay.node(self.tree, path)?;
         let data_length = i32::try_from(node.data_len).unwrap_or(i32::MAX);
         let stat =
-            node.stat.shown(self.owner_of(&node).client_visible(), data_length, node.children);
+            node.stat().shown(self.owner_of(&node).client_visible(), data_length, node.children);
 
         let fields = |stat: &Stat| {
             let counts =

@@ -5,8 +5,8 @@
 //! - A change stays until its transaction is applied. The index has the last change of each path.
 //! - A failed request leaves the overlay unchanged: its changes are rolled back.
 
-use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
+use alloc::string::String;
 use alloc::sync::Arc;
 use core::hash::BuildHasher;
 
@@ -16,6 +16,7 @@ use hashbrown::hash_table::Entry;
 use hashbrown::{HashMap, HashTable};
 use wire::{Acl, ErrorCode, Perms, StatPersisted};
 
+use crate::acl::permission::is_open;
 use crate::acl::table::AclList;
 use crate::state::digest;
 use crate::state::owner::Owner;
@@ -32,31 +33,71 @@ pub(crate) struct PendingNode {
     pub(crate) id: Option<NodeId>,
     /// False if the node will be deleted.
     pub(crate) exists: bool,
-    pub(crate) stat: StatPersisted,
+    /// Private, because `crc` must change with it.
+    stat: StatPersisted,
     pub(crate) children: i32,
     pub(crate) acl: AclList,
-    pub(crate) digest_prefix: u32,
     pub(crate) data_len: i64,
+    /// The CRC-32 of path, data and stat. Meaningless if the node is not part of the digest.
+    crc: u32,
     /// The node's contribution to the digest as of the last recorded change, or 0 if it is
     /// excluded.
-    pub(crate) digest_contribution: u64,
+    counted_crc: u32,
 }
 
 impl PendingNode {
-    fn of(node: NodeRef<'_>, in_digest: bool) -> PendingNode {
-        let prefix = node.digest_prefix();
-        let stat = node.stat_persisted();
+    /// A node that is being created, with the [`Tree::digest_prefix`] of its path and data.
+    pub(crate) fn new(stat: StatPersisted, acl: AclList, prefix: u32, data_len: i64) -> Self {
+        PendingNode {
+            zxid: stat.czxid,
+            id: None,
+            exists: true,
+            stat,
+            children: 0,
+            acl,
+            data_len,
+            crc: digest::contribution(prefix, &stat),
+            counted_crc: 0,
+        }
+    }
+
+    fn of(node: NodeRef<'_>) -> PendingNode {
         PendingNode {
             zxid: Zxid::ZERO,
             id: Some(node.id()),
             exists: true,
-            stat,
+            stat: node.stat_persisted(),
             children: node.child_count(),
             acl: node.acl().clone(),
-            digest_prefix: prefix,
             data_len: node.data().map_or(0, length),
-            digest_contribution: if in_digest { digest::contribution(prefix, &stat) } else { 0 },
+            crc: node.crc(),
+            counted_crc: node.crc(),
         }
+    }
+
+    pub(crate) fn stat(&self) -> &StatPersisted {
+        &self.stat
+    }
+
+    /// Changes the stat alone.
+    #[inline]
+    pub(crate) fn update_stat(&mut self, change: impl FnOnce(&mut StatPersisted)) {
+        let before = self.stat;
+        change(&mut self.stat);
+        self.crc = digest::with_new_stat(self.crc, &before, &self.stat);
+    }
+
+    /// Records a setData, with the [`Tree::digest_prefix`] of the path and the new data.
+    #[inline]
+    pub(crate) fn set_data(&mut self, prefix: u32, version: i32, zxid: Zxid, time_ms: i64) {
+        self.stat.version = version;
+        self.stat.mzxid = zxid;
+        self.stat.mtime = time_ms;
+        self.crc = digest::contribution(prefix, &self.stat);
+    }
+
+    pub(crate) fn deleted(self) -> PendingNode {
+        PendingNode { exists: false, ..self }
     }
 }
 
@@ -69,11 +110,15 @@ fn canonical(path: &str) -> &str {
 
 /// The capacity in changes that an empty overlay keeps: about 1 MB.
 const RETAINED_CHANGES: usize = 8192;
+/// The capacity for paths that an empty overlay keeps.
+const RETAINED_PATH_BYTES: usize = 512 << 10;
 
 /// The state in which a pending transaction leaves one node.
 struct Change {
-    path: Box<str>,
-    /// The hash of `path`.
+    /// The position of the path in [`Changes::paths`], counted from its dropped start.
+    path_at: usize,
+    path_len: usize,
+    /// The hash of the path.
     hash: u64,
     node: PendingNode,
     /// The number of the change to the same path that this one has replaced in the index.
@@ -87,6 +132,10 @@ struct Change {
 struct Changes {
     queue: VecDeque<Change>,
     first_number: usize,
+    /// The paths of the changes, one after the other. This saves an allocation for each.
+    paths: String,
+    /// The bytes that have been dropped from the start of `paths`. The count wraps around.
+    dropped_bytes: usize,
     /// The sum of `updates`.
     updates: usize,
 }
@@ -103,27 +152,54 @@ impl Changes {
     fn next_number(&self) -> usize {
         self.first_number.wrapping_add(self.queue.len())
     }
+
+    #[inline]
+    fn path(&self, change: &Change) -> &str {
+        &self.paths[self.path_offset(change)..][..change.path_len]
+    }
+
+    fn path_offset(&self, change: &Change) -> usize {
+        change.path_at.wrapping_sub(self.dropped_bytes)
+    }
+
+    /// Stores the path of the next change, and returns its position.
+    fn push_path(&mut self, path: &str) -> usize {
+        let at = self.dropped_bytes.wrapping_add(self.paths.len());
+        self.paths.push_str(path);
+        at
+    }
+
+    /// Drops the paths of pruned changes. That moves the others, so it waits until they are fewer.
+    fn drop_pruned_paths(&mut self) {
+        let pruned = self.queue.front().map_or(self.paths.len(), |first| self.path_offset(first));
+        if pruned >= self.paths.len() / 2 {
+            self.paths.drain(..pruned);
+            self.dropped_bytes = self.dropped_bytes.wrapping_add(pruned);
+        }
+    }
 }
 
 /// The ephemerals that pending transactions change and that will exist, by session.
 struct PendingEphemerals(HashMap<SessionId, BTreeSet<Path>, FixedState>);
 
 impl PendingEphemerals {
-    fn add(&mut self, tree: &Tree, change: &Change) {
+    #[inline]
+    fn add(&mut self, tree: &Tree, changes: &Changes, change: &Change) {
         let owner = Owner::read(change.node.stat.ephemeral_owner, tree.options.types);
         if change.node.exists
             && let Owner::Session(session) = owner
         {
-            self.0.entry(session).or_default().insert(Path::from(&*change.path));
+            self.0.entry(session).or_default().insert(Path::from(changes.path(change)));
         }
     }
 
-    fn remove(&mut self, change: &Change) {
+    #[inline]
+    fn remove(&mut self, changes: &Changes, change: &Change) {
         let session = SessionId(change.node.stat.ephemeral_owner);
         if session != SessionId::NONE
             && let Some(paths) = self.0.get_mut(&session)
         {
-            paths.remove(&*change.path);
+            paths.remove(changes.path(change));
             if paths.is_empty() {
                 self.0.remove(&session);
             }
@@ -203,22 +279,29 @@ impl Overlay {
 
     /// Drops the changes up to `applied`, which the tree now holds.
     pub fn prune_applied(&mut self, applied: Zxid) {
-        while let Some(change) = self.changes.queue.pop_front_if(|it| it.node.zxid <= applied) {
-            let number = self.changes.first_number;
-            self.changes.first_number = number.wrapping_add(1);
+        let mut pruned = 0;
+        for change in self.changes.queue.iter().take_while(|it| it.node.zxid <= applied) {
+            let number = self.changes.first_number.wrapping_add(pruned);
+            pruned += 1;
             self.changes.updates -= change.updates;
 
             // If the path has a later change, the index refers to that one and must keep it.
             if let Ok(entry) = self.index.find_entry(change.hash, |last| *last == number) {
                 entry.remove();
-                self.created.remove(&change);
+                self.created.remove(&self.changes, change);
             }
         }
+
+        self.changes.queue.drain(..pruned);
+        self.changes.first_number = self.changes.first_number.wrapping_add(pruned);
+        self.changes.drop_pruned_paths();
         self.hints.discard_upto(applied);
 
         let capacity = self.changes.queue.capacity().max(self.hints.queue.capacity());
-        if self.changes.queue.is_empty() && capacity > RETAINED_CHANGES {
-            self.changes.queue = VecDeque::new();
+        let is_large =
+            capacity > RETAINED_CHANGES || self.changes.paths.capacity() > RETAINED_PATH_BYTES;
+        if self.changes.queue.is_empty() && is_large {
+            self.changes = Changes::default();
             self.index = HashTable::new();
             self.hints = Hints::default();
         }
@@ -227,11 +310,12 @@ impl Overlay {
     /// The paths that pending transactions change and that will exist, in no order.
     pub(crate) fn surviving_paths(&self) -> impl Iterator<Item = &str> {
         let last_changes = self.index.iter().map(|number| self.changes.get(*number));
-        last_changes.filter(|change| change.node.exists).map(|change| &*change.path)
+        last_changes.filter(|change| change.node.exists).map(|change| self.changes.path(change))
     }
 
+    #[inline]
     fn last_change(&self, path: &str) -> Option<&Change> {
-        let is_match = |number: &usize| *self.changes.get(*number).path == *path;
+        let is_match = |number: &usize| self.changes.path(self.changes.get(*number)) == path;
         let number = self.index.find(self.hasher.hash_one(path), is_match)?;
         Some(self.changes.get(*number))
     }
@@ -242,10 +326,7 @@ impl Overlay {
         match self.last_change(path).map(|change| &change.node) {
             Some(node) if node.exists => Ok(node.clone()),
             Some(_) => Err(ErrorCode::NoNode),
-            None => {
-                let applied_state = tree.node(path).ok_or(ErrorCode::NoNode)?;
-                Ok(PendingNode::of(applied_state, tree.is_in_digest(path)))
-            }
+            None => tree.node(path).map(PendingNode::of).ok_or(ErrorCode::NoNode),
         }
     }
 
@@ -254,11 +335,10 @@ impl Overlay {
     pub(crate) fn change(&mut self, tree: &Tree, path: &str, zxid: Zxid, node: PendingNode) {
         let path = canonical(path);
         let in_digest = node.exists && tree.is_in_digest(path);
-        let added =
-            if in_digest { digest::contribution(node.digest_prefix, &node.stat) } else { 0 };
-        self.digest = self.digest.wrapping_sub(node.digest_contribution).wrapping_add(added);
+        let counted_crc = if in_digest { node.crc } else { 0 };
+        self.digest = digest::replace(self.digest, node.counted_crc, counted_crc);
 
-        self.record(tree, path, PendingNode { zxid, digest_contribution: added, ..node });
+        self.record(tree, path, PendingNode { zxid, counted_crc, ..node });
     }
 
     /// Makes `node` the last change of `path`.
@@ -268,18 +348,19 @@ impl Overlay {
         changes.updates += 1;
 
         let hash = self.hasher.hash_one(path);
-        let is_match = |number: &usize| *changes.get(*number).path == *path;
+        let is_match = |number: &usize| changes.path(changes.get(*number)) == path;
         let replaced = match self.index.entry(hash, is_match, |number| changes.get(*number).hash) {
             Entry::Occupied(mut entry) => {
-                let last = changes.get_mut(*entry.get());
-                self.created.remove(last);
+                let number = *entry.get();
+                self.created.remove(changes, changes.get(number));
 
                 // A large multi often changes one parent for each of its operations. The change of
                 // an earlier transaction is never overwritten, because a rollback returns to it.
+                let last = changes.get_mut(number);
                 if last.node.zxid == node.zxid {
                     last.node = node;
                     last.updates += 1;
-                    self.created.add(tree, last);
+                    self.created.add(tree, changes, changes.get(number));
                     return;
                 }
                 Some(core::mem::replace(entry.get_mut(), changes.next_number()))
@@ -290,12 +371,14 @@ impl Overlay {
             }
         };
 
-        let change = Change { path: path.into(), hash, node, replaced, updates: 1 };
-        self.created.add(tree, &change);
+        let path_at = changes.push_path(path);
+        let change = Change { path_at, path_len: path.len(), hash, node, replaced, updates: 1 };
+        self.created.add(tree, changes, &change);
         changes.queue.push_back(change);
     }
 
     /// Records the hint for the next operation of the transaction `zxid`.
+    #[inline]
     pub(super) fn add_hint(&mut self, zxid: Zxid, node: Option<NodeId>, digest_prefix: u32) {
         self.hints.queue.push_back(Hint { zxid, node, digest_prefix });
     }
@@ -319,10 +402,11 @@ impl Overlay {
             let entry = self.index.find_entry(change.hash, |last| *last == number);
             let mut entry = entry.expect("the newest change is the last one of its path");
 
-            self.created.remove(&change);
+            self.created.remove(&self.changes, &change);
+            self.changes.paths.truncate(self.changes.path_offset(&change));
             if let Some(replaced) = change.replaced {
                 *entry.get_mut() = replaced;
-                self.created.add(tree, self.changes.get(replaced));
+                self.created.add(tree, &self.changes, self.changes.get(replaced));
             } else {
                 entry.remove();
             }
@@ -348,7 +432,7 @@ impl Overlay {
 
     /// Converts a list to an owned one. The open ACL, which nearly every node has, is shared.
     pub(crate) fn to_acl_list(&self, acl: &[Acl<'_>]) -> AclList {
-        if *acl == *self.open_acl {
+        if is_open(acl) {
             return self.open_acl.clone();
         }
         acl.iter().map(|entry| entry.clone().into_owned()).collect()
@@ -375,6 +459,26 @@ mod tests {
     fn transaction_keeps_one_change_per_path() {
         let overlay = overlay_with(["/a", "/b"].into_iter().cycle().take(100));
         assert_eq!((overlay.changes.queue.len(), overlay.pending_changes()), (2, 100));
+    }
+
+    #[test]
+    fn paths_of_an_overlay_that_never_empties_are_found_and_bounded() {
+        let tree = Tree::new(Options::default());
+        let mut overlay = Overlay::new(&tree);
+        let node = overlay.node(&tree, "/").unwrap();
+        let path = |zxid: i64| format!("/é{zxid}");
+
+        for zxid in 1..1000 {
+            overlay.begin();
+            overlay.change(&tree, "/failed", Zxid(zxid), node.clone());
+            overlay.rollback(&tree);
+            overlay.change(&tree, &path(zxid), Zxid(zxid), node.clone());
+            overlay.prune_applied(Zxid(zxid - 3));
+
+            let pending: BTreeSet<_> = overlay.surviving_paths().map(String::from).collect();
+            assert_eq!(pending, ((zxid - 2).max(1)..=zxid).map(path).collect());
+            assert!(overlay.changes.paths.len() <= 7 * path(999).len());
+        }
     }
 
     #[test]

@@ -9,6 +9,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use base::{SessionId, Zxid};
+use bstr::ByteSlice;
 use wire::{
     Acl, CheckTxn, CheckVersionRequest, CloseSessionTxn, CreateContainerTxn, CreateMode,
     CreateRequest, CreateTtlTxn, CreateTxn, DeleteRequest, DeleteTxn, ErrorCode, Id, OpCode, Perms,
@@ -17,7 +18,7 @@ use wire::{
 };
 
 use crate::acl::auth::Authenticator;
-use crate::acl::permission::{AclCache, effective_acl};
+use crate::acl::permission::{AclCache, effective_acl, is_open};
 use crate::acl::table::AclList;
 use crate::state::digest;
 use crate::state::owner::{Owner, TTL_MS_MAX};
@@ -318,7 +319,7 @@ impl Preparer<'_> {
 
         // The path is validated with its sequence number, which makes `/queue/` a valid request.
         let path = if mode.is_sequential() {
-            Text::Owned(format!("{}{:010}", create.path, parent.stat.cversion))
+            Text::Owned(format!("{}{:010}", create.path, parent.stat().cversion))
         } else {
             create.path.clone()
         };
@@ -338,26 +339,20 @@ impl Preparer<'_> {
         // otherwise the digests would differ.
         let zxid = self.context.zxid;
         let parent_cversion = self.next_counter(&parent, counter)?;
-        if parent_cversion > parent.stat.cversion {
-            parent.stat.cversion = parent_cversion;
-            parent.stat.pzxid = zxid;
+        if parent_cversion > parent.stat().cversion {
+            parent.update_stat(|stat| {
+                stat.cversion = parent_cversion;
+                stat.pzxid = zxid;
+            });
         }
         parent.children += 1;
 
         let owner = self.owner_for(create, mode);
-        let node = PendingNode {
-            zxid,
-            id: None,
-            exists: true,
-            stat: self.new_stat(owner),
-            children: 0,
-            acl: overlay.to_acl_list(&acl),
-            digest_prefix: self.tree.digest_prefix(&path, create.data),
-            data_len,
-            digest_contribution: 0,
-        };
+        let prefix = self.tree.digest_prefix(&path, create.data);
+        let node =
+            PendingNode::new(self.new_stat(owner), overlay.to_acl_list(&acl), prefix, data_len);
 
-        overlay.add_hint(zxid, parent.id, node.digest_prefix);
+        overlay.add_hint(zxid, parent.id, prefix);
         overlay.change(self.tree, parent_path, zxid, parent);
         overlay.change(self.tree, &path, zxid, node);
 
@@ -366,11 +361,11 @@ impl Preparer<'_> {
 
     /// Returns the parent's counter after a create, which may ask for a higher one (C-209).
     fn next_counter(&self, parent: &PendingNode, requested: Option<i32>) -> Result<i32, ErrorCode> {
-        let next = parent.stat.cversion.saturating_add(1);
+        let next = parent.stat().cversion.saturating_add(1);
         let Some(requested) = requested else { return Ok(next) };
 
         self.check_permission(Perms::ADMIN, &parent.acl)?;
-        let has_room = (0..i32::MAX).contains(&parent.stat.cversion);
+        let has_room = (0..i32::MAX).contains(&parent.stat().cversion);
         if has_room { Ok(next.max(requested)) } else { Err(ErrorCode::BadArguments) }
     }
 
@@ -428,14 +423,13 @@ impl Preparer<'_> {
         self.check_permission(Perms::DELETE, &parent.acl)?;
 
         let node = overlay.node(self.tree, &delete.path)?;
-        next_version(node.stat.version, delete.version)?;
+        next_version(node.stat().version, delete.version)?;
         if node.children > 0 {
             return Err(ErrorCode::NotEmpty);
         }
 
         overlay.add_hint(self.context.zxid, node.id, 0);
-        let deleted = PendingNode { exists: false, ..node };
-        overlay.change(self.tree, &delete.path, self.context.zxid, deleted);
+        overlay.change(self.tree, &delete.path, self.context.zxid, node.deleted());
         self.update_parent_on_delete(overlay, parent_path, parent);
         Ok(Txn::Delete(DeleteTxn { path: delete.path.clone() }))
     }
@@ -471,7 +465,7 @@ impl Preparer<'_> {
         node: PendingNode,
     ) {
         let zxid = self.context.zxid;
-        overlay.change(self.tree, path, zxid, PendingNode { exists: false, ..node });
+        overlay.change(self.tree, path, zxid, node.deleted());
         if let Ok(parent) = overlay.node(self.tree, parent_path) {
             self.update_parent_on_delete(overlay, parent_path, parent);
         }
@@ -479,7 +473,7 @@ impl Preparer<'_> {
 
     fn update_parent_on_delete(&self, overlay: &mut Overlay, path: &str, mut parent: PendingNode) {
         parent.children -= 1;
-        parent.stat.pzxid = self.context.zxid;
+        parent.update_stat(|stat| stat.pzxid = self.context.zxid);
         overlay.change(self.tree, path, self.context.zxid, parent);
     }
 
@@ -495,15 +489,13 @@ impl Preparer<'_> {
         quota::validate(&set.path, set.data)?;
         let data_len = set.data.map_or(0, length);
         self.check_quota(overlay, &set.path, data_len - node.data_len, 0)?;
-        let version = next_version(node.stat.version, set.version)?;
+        let version = next_version(node.stat().version, set.version)?;
 
-        node.stat.version = version;
-        node.stat.mzxid = self.context.zxid;
-        node.stat.mtime = self.context.wall_ms;
+        let prefix = self.tree.digest_prefix(&set.path, set.data);
+        node.set_data(prefix, version, self.context.zxid, self.context.wall_ms);
         node.data_len = data_len;
-        node.digest_prefix = self.tree.digest_prefix(&set.path, set.data);
 
-        overlay.add_hint(self.context.zxid, node.id, node.digest_prefix);
+        overlay.add_hint(self.context.zxid, node.id, prefix);
         overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetData(SetDataTxn { path: set.path.clone(), data: set.data, version }))
     }
@@ -518,11 +510,9 @@ impl Preparer<'_> {
             return Err(ErrorCode::BadArguments);
         }
 
-        node.stat.version = -1;
-        node.stat.mzxid = self.context.zxid;
-        node.stat.mtime = self.context.wall_ms;
+        let prefix = self.tree.digest_prefix(CONFIG, Some(text));
+        node.set_data(prefix, -1, self.context.zxid, self.context.wall_ms);
         node.data_len = length(text);
-        node.digest_prefix = self.tree.digest_prefix(CONFIG, Some(text));
 
         overlay.change(self.tree, CONFIG, self.context.zxid, node);
         Ok(Txn::Reconfig(SetDataTxn { path: CONFIG.into(), data: Some(text), version: -1 }))
@@ -538,11 +528,11 @@ impl Preparer<'_> {
 
         let mut node = overlay.node(self.tree, &set.path)?;
         self.check_permission(Perms::ADMIN, &node.acl)?;
-        let version = next_version(node.stat.aversion, set.version)?;
+        let version = next_version(node.stat().aversion, set.version)?;
 
         // Later requests are checked against the new ACL even before it is applied (C-027).
         node.acl = overlay.to_acl_list(&acl);
-        node.stat.aversion = version;
+        node.update_stat(|stat| stat.aversion = version);
 
         overlay.change(self.tree, &set.path, self.context.zxid, node);
         Ok(Txn::SetAcl(SetAclTxn { path: set.path.clone(), acl: Some(acl), version }))
@@ -557,7 +547,7 @@ impl Preparer<'_> {
         let node = overlay.node(self.tree, &check.path)?;
         self.check_permission(Perms::READ, &node.acl)?;
 
-        let version = next_version(node.stat.version, check.version)?;
+        let version = next_version(node.stat().version, check.version)?;
         Ok(Txn::Check(CheckTxn { path: check.path.clone(), version }))
     }
 
@@ -578,14 +568,16 @@ impl Preparer<'_> {
     }
 
     pub(super) fn owner_of(&self, node: &PendingNode) -> Owner {
-        Owner::read(node.stat.ephemeral_owner, self.tree.options().types)
+        Owner::read(node.stat().ephemeral_owner, self.tree.options().types)
     }
 
+    #[inline]
     pub(super) fn check_permission(&self, perms: i32, acl: &AclList) -> Result<(), ErrorCode> {
         let schemes = &self.rules.schemes;
         let identities = self.context.identities;
-        let permitted =
-            self.rules.skip_acl || self.acl_cache.permits(schemes, acl, perms, identities);
+        let permitted = is_open(acl)
+            || self.rules.skip_acl
+            || self.acl_cache.permits(schemes, acl, perms, identities);
         permitted.then_some(()).ok_or(ErrorCode::NoAuth)
     }
 
@@ -665,8 +657,9 @@ pub(super) fn validate(path: &str) -> Result<(), ErrorCode> {
 
 /// The part before the last slash. Empty for the root and its children.
 pub(super) fn parent_of(path: &str) -> Result<&str, ErrorCode> {
-    match path.rsplit_once('/') {
-        Some((parent, _)) if !path.contains('\0') => Ok(parent),
+    let bytes = path.as_bytes();
+    match bytes.rfind_byte(b'/') {
+        Some(slash) if bytes.find_byte(0).is_none() => Ok(&path[..slash]),
         Some(_) | None => Err(ErrorCode::BadArguments),
     }
 }

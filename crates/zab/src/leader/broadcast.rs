@@ -19,7 +19,7 @@ use crate::config::QuorumConfig;
 use crate::context::Context;
 use crate::contract::{Effect, ElectionCause, PeerFault, StepDownReason};
 use crate::detector::Heartbeat;
-use crate::history::History;
+use crate::history::{History, LogPosition};
 use crate::timing::Timing;
 
 /// The longest that a hand-over blocks new writes, in milliseconds, unless a tick is shorter or the
@@ -52,8 +52,7 @@ impl Leader {
             self.hand_over_to_best(cause, ctx);
         }
 
-        // The successor must have this leader's whole log, so the log may no longer grow.
-        if self.handing_over.is_some() || self.is_displaced {
+        if !self.may_grow_log() {
             return None;
         }
 
@@ -66,6 +65,38 @@ impl Leader {
         ctx.effects.push_back(Effect::Append(history.position(zxid), txn.clone()));
         self.learners.send_proposal(zxid, &txn, ctx);
         Some(zxid)
+    }
+
+    /// Adds the transactions to the history if [`Leader::propose`] would accept all of them, and
+    /// returns the position of the last.
+    pub(crate) fn propose_batch<P: Clone>(
+        &self,
+        txns: impl ExactSizeIterator<Item = P>,
+        history: &mut History<P>,
+        timing: &Timing,
+    ) -> Option<LogPosition> {
+        assert!(self.is_leading(), "a leader cannot propose in {:?}", self.phase);
+
+        let mut last = self.end(history);
+        let room = timing.epoch_txns_max.saturating_sub(last.counter());
+        if txns.len() > room as usize || !self.may_grow_log() {
+            return None;
+        }
+
+        for txn in txns {
+            last = last.next();
+            history.push(last, txn);
+        }
+        Some(history.position(last))
+    }
+
+    /// False once there is a successor, which must have this leader's whole log.
+    fn may_grow_log(&self) -> bool {
+        self.handing_over.is_none() && !self.is_displaced
+    }
+
+    pub(crate) fn proposal_receivers(&self) -> impl Iterator<Item = ServerId> {
+        self.learners.proposal_receivers()
     }
 
     /// Makes `next` the pending configuration. That must be queued before the append of its

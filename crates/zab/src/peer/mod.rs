@@ -38,7 +38,7 @@ use crate::detector::Detector;
 use crate::election::{Election, ElectionContext};
 use crate::epochs::EpochState;
 use crate::evidence::Evidence;
-use crate::history::History;
+use crate::history::{History, LogPosition};
 use crate::identity::IdentityState;
 use crate::leader::{Leader, LearnerStatus, TransferError};
 use crate::learner::{Follower, MasterRotation, ObserverMaster, SnapshotRequest};
@@ -340,6 +340,25 @@ impl<P: Clone> Peer<P> {
         // A leader that has run out of zxids begins a hand-over, which may be complete at once.
         self.end_hand_over(now_ms);
         proposed
+    }
+
+    /// Proposes several transactions, without the effects for each. In their place, the caller logs
+    /// the transactions and sends them to the [`Peer::proposal_receivers`]. Returns the position of
+    /// the last one.
+    ///
+    /// Returns `None` and changes nothing unless all can be proposed. The caller then passes them
+    /// to [`Peer::propose`], which takes as many as it can.
+    pub fn propose_batch(&mut self, txns: impl ExactSizeIterator<Item = P>) -> Option<LogPosition> {
+        // The caller's effects would overtake those that it has yet to poll.
+        if !self.effects.is_empty() {
+            return None;
+        }
+        self.role.leader()?.propose_batch(txns, &mut self.history, &self.timing)
+    }
+
+    /// The learners that get each transaction when this server proposes it.
+    pub fn proposal_receivers(&self) -> impl Iterator<Item = ServerId> {
+        self.role.leader().into_iter().flat_map(|leader| leader.proposal_receivers())
     }
 
     /// Records that the tree has applied an [`Effect::Commit`] up to `zxid`, so that the history

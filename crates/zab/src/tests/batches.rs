@@ -6,7 +6,7 @@ use std::vec::Vec;
 use base::{ServerId, Zxid};
 
 use super::random::{Run, TIMING};
-use crate::{Effect, Input, Packet, Peer};
+use crate::{Effect, Input, Packet, Peer, Timing};
 
 /// Delivers the packets that `from` has for `to`, and returns them.
 fn deliver(from: &mut Peer<u32>, to: &mut Peer<u32>, now_ms: i64) -> Vec<Packet<u32>> {
@@ -45,5 +45,35 @@ fn only_servers_that_know_ids_get_cumulative_acks_and_commits() {
         leader.handle(now_ms, Input::Persisted(leader.history().position(zxids[3])));
         assert_eq!(deliver(leader, follower, now_ms), expected(Packet::Commit));
         assert_eq!(follower.history().committed(), zxids[2]);
+    }
+}
+
+#[test]
+fn batch_is_proposed_like_its_transactions_or_not_at_all() {
+    for (epoch_txns_max, fits) in [(100, true), (4, true), (3, false)] {
+        let mut run = Run::of_three(1, Timing { epoch_txns_max, ..TIMING });
+        run.start_as(&[1, 2, 3], true);
+        run.commit(1);
+        run.settle();
+
+        let mut peers = run.cluster.servers.values().filter_map(|server| server.peer.clone());
+        let mut singly = peers.find(|peer| peer.leading_epoch().is_some()).unwrap();
+        let mut at_once = singly.clone();
+        let txns = [7, 8, 9];
+
+        let position = at_once.propose_batch(txns.into_iter());
+        assert_eq!(position.is_some(), fits, "at most {epoch_txns_max} transactions");
+
+        let mut expected = Vec::new();
+        for txn in txns.into_iter().filter(|_| fits) {
+            let zxid = singly.propose(run.cluster.now_ms, txn).unwrap();
+            let send = |to| Effect::Send(to, Packet::Proposal(zxid, txn));
+            expected.push(Effect::Append(at_once.history().position(zxid), txn));
+            expected.extend(at_once.proposal_receivers().map(send));
+        }
+
+        assert_eq!(from_fn(|| singly.poll_effect()).collect::<Vec<_>>(), expected);
+        assert_eq!(at_once.history(), singly.history());
+        assert_eq!(at_once.poll_effect(), None);
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
 use engine::{Attempt, DiskHost, Inbox, LinkTable, LiveSnapshot, Message, Shared, Shell};
-use node::zab::Membership;
+use node::zab::{Membership, Packet};
 use node::{
     AppendBatch, DiskEvent, Effect, Input, LogPosition, Monitor, PeerInput, PeerMessage,
     ServerCore, Sink,
@@ -137,6 +137,13 @@ impl Shell for SimShell {
             Effect::Send(to, message) => {
                 self.effects
                     .extend(self.links.get(to).map(|link| HostEffect::Send(*link, message)));
+            }
+            Effect::SendProposals(to, batch) => {
+                for (zxid, entry) in batch.slices() {
+                    let proposal = PeerMessage::Zab(Packet::Proposal(zxid, entry));
+                    self.effects
+                        .extend(self.links.get(to).map(|link| HostEffect::Send(*link, proposal)));
+                }
             }
             Effect::SendSnapshot { to, since, comparison, view, .. } => {
                 let (snapshot, link) = (LiveSnapshot::new(&self.shared, *view), self.links.get(to));

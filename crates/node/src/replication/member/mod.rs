@@ -66,6 +66,7 @@ impl Queued {
             self,
             Queued::Gate
                 | Queued::Append(..)
+                | Queued::Shell(Effect::Append(_) | Effect::SendProposals(..))
                 | Queued::Apply(ApplyStep::Commit(_) | ApplyStep::Confirmed(_) | ApplyStep::Synced)
                 | Queued::Apply(ApplyStep::LeaseReply(_))
                 | Queued::Shell(Effect::MembershipChanged(_) | Effect::Notify(..))
@@ -81,6 +82,10 @@ impl Queued {
                 )
         )
     }
+}
+
+fn assert_proposed_as(prepared: Zxid, proposed: Zxid) {
+    assert!(proposed == prepared, "transaction prepared as {prepared} but proposed as {proposed}");
 }
 
 pub(crate) struct QuorumMember {
@@ -230,6 +235,7 @@ impl QuorumMember {
         self.queue.retain(|queued| {
             let (Queued::Apply(ApplyStep::Tree(TreeStep::SendSnapshot(to, ..)))
             | Queued::Send(to, _)
+            | Queued::Shell(Effect::SendProposals(to, _))
             | Queued::Shell(Effect::Disconnect(to, _) | Effect::SendLog { to, .. })) = queued
             else {
                 return true;
@@ -240,16 +246,30 @@ impl QuorumMember {
 
     /// Proposes a prepared batch. If this server no longer leads, the rest is dropped; its clients
     /// are about to be held or disconnected.
-    pub(super) fn propose(&mut self, role: &mut Role, now: Now, batch: &AppendBatch) {
-        for (zxid, entry) in batch.slices() {
-            if let Some(leader) = role.leader_mut() {
-                leader.record_proposal_size(entry.len());
-            }
-
-            let Some(proposed) = self.peer.propose(now.mono_ms, entry) else { break };
-            assert!(proposed == zxid, "transaction prepared as {zxid} but proposed as {proposed}");
+    pub(super) fn propose(&mut self, role: &mut Role, now: Now, batch: AppendBatch) {
+        if let Some(leader) = role.leader_mut() {
+            batch.payloads().for_each(|entry| leader.record_proposal_size(entry.len()));
         }
 
+        let Some(position) = self.peer.propose_batch(batch.slices().map(|(_, entry)| entry)) else {
+            return self.propose_singly(role, now, &batch);
+        };
+        assert_proposed_as(batch.position.zxid, position.zxid);
+
+        let batch = AppendBatch { position, ..batch };
+        for to in self.peer.proposal_receivers() {
+            self.queue.push_back(Queued::Shell(Effect::SendProposals(to, batch.clone())));
+        }
+        self.queue.push_back(Queued::Shell(Effect::Append(batch)));
+        self.collect_effects(role, now);
+    }
+
+    /// Proposes as much of a batch as ZAB takes. The epoch may end within it.
+    fn propose_singly(&mut self, role: &mut Role, now: Now, batch: &AppendBatch) {
+        for (zxid, entry) in batch.slices() {
+            let Some(proposed) = self.peer.propose(now.mono_ms, entry) else { break };
+            assert_proposed_as(zxid, proposed);
+        }
         self.collect_effects(role, now);
     }
 
@@ -319,14 +339,10 @@ impl QuorumMember {
         use zab::Effect as Zab;
         while let Some(effect) = self.peer.poll_effect() {
             let queued = match effect {
-                // These two are the most frequent effects. With an empty queue they overtake
-                // nothing, so they can skip it.
+                // This is a learner's most frequent effect. With an empty queue it overtakes
+                // nothing, so it can skip the queue.
                 Zab::Append(position, entry) if self.queue.is_empty() => {
                     self.append(position, &entry);
-                    continue;
-                }
-                Zab::Send(to, packet @ Packet::Proposal(..)) if self.queue.is_empty() => {
-                    self.effects.push_back(Effect::Send(to, PeerMessage::Zab(packet)));
                     continue;
                 }
 
@@ -541,7 +557,7 @@ impl QuorumMember {
     pub(crate) fn push_effect(&mut self, effect: Effect) {
         // A disk operation must not overtake earlier appends. For example, `currentEpoch` would be
         // saved before the history that it stands for (ZOOKEEPER-4643).
-        if matches!(effect, Effect::Disk(_)) {
+        if matches!(effect, Effect::Disk(_) | Effect::Append(_)) {
             self.flush_appends();
         }
         if matches!(effect, Effect::Disk(DiskOp::SaveMembership(_))) {

@@ -490,11 +490,15 @@ impl LearnerSet {
 
     /// Sends PROPOSAL to the followers that may have to acknowledge it.
     pub(crate) fn send_proposal<P: Clone>(&self, zxid: Zxid, txn: &P, ctx: &mut Context<'_, P>) {
-        for (server, learner) in self.receivers() {
-            if learner.feed == Feed::Proposals {
-                ctx.send(server, Packet::Proposal(zxid, txn.clone()));
-            }
+        for server in self.proposal_receivers() {
+            ctx.send(server, Packet::Proposal(zxid, txn.clone()));
         }
+    }
+
+    /// The learners that get each transaction when it is proposed.
+    pub(crate) fn proposal_receivers(&self) -> impl Iterator<Item = ServerId> {
+        let fed = self.receivers().filter(|(_, learner)| learner.feed == Feed::Proposals);
+        fed.map(|(server, _)| server)
     }
 
     /// True if one COMMIT tells the learner of all earlier ones. That holds for every server that
