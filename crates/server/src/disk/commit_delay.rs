@@ -30,13 +30,22 @@ pub(crate) struct CommitDelay {
 
 impl CommitDelay {
     /// Records an fsync, and returns how long the next one may be delayed, if at all.
-    pub(crate) fn next_delay(&mut self, bytes: usize, took: Duration) -> Option<Duration> {
+    pub(crate) fn next_delay(
+        &mut self,
+        txns: u64,
+        bytes: usize,
+        took: Duration,
+    ) -> Option<Duration> {
         // Use the faster of the last two fsyncs, so that one outlier causes no delay.
         let usual = took.min(std::mem::replace(&mut self.last_took, took));
         self.backoff_left = self.backoff_left.saturating_sub(1);
         let is_worthwhile =
             usual >= SLOW_FSYNC && bytes <= DELAYED_BYTES_MAX && self.backoff_left == 0;
-        is_worthwhile.then(|| DELAY_MAX.min(usual * 3 / 4))
+
+        // The writes that are queued already pay for the delay, so few clients justify only a short
+        // one. A lone client that needs a round trip to another zone is then not awaited.
+        let quarters = u32::try_from(txns).map_or(3, |txns| txns.min(3));
+        is_worthwhile.then(|| DELAY_MAX.min(usual * quarters / 4))
     }
 
     /// Records that `arrived` transactions came during a delay that waited for `answered`. Clients
@@ -67,7 +76,7 @@ mod tests {
     ) -> Vec<Duration> {
         let sync = |_| {
             commit_delay
-                .next_delay(2000, took)
+                .next_delay(10, 2000, took)
                 .inspect(|_| commit_delay.record_outcome(arrived, 10))
         };
         (0..syncs).filter_map(sync).collect()
@@ -86,7 +95,14 @@ mod tests {
         let mut commit_delay = CommitDelay::default();
         assert_eq!(waits(&mut commit_delay, 4, 4 * MS, 10), [3 * MS; 3]);
         assert_eq!(waits(&mut commit_delay, 2, 900 * MS, 10), [3 * MS, DELAY_MAX]);
-        assert_eq!(commit_delay.next_delay(DELAYED_BYTES_MAX + 1, 2 * MS), None);
+        assert_eq!(commit_delay.next_delay(10, DELAYED_BYTES_MAX + 1, 2 * MS), None);
+    }
+
+    #[test]
+    fn small_batch_delays_a_quarter_of_an_fsync_per_transaction() {
+        let mut commit_delay = CommitDelay { last_took: 4 * MS, ..CommitDelay::default() };
+        let delays = [1, 2, 3, 4].map(|txns| commit_delay.next_delay(txns, 200, 4 * MS));
+        assert_eq!(delays, [MS, 2 * MS, 3 * MS, 3 * MS].map(Some));
     }
 
     #[test]
@@ -94,7 +110,7 @@ mod tests {
         // Transactions arrive at 1 per 20 µs, whatever the server does. An fsync takes 2 ms.
         let (mut commit_delay, mut batch, mut delays) = (CommitDelay::default(), 100, 0);
         for _ in 0..100 * BACKOFF_FSYNCS_MAX {
-            let delay = commit_delay.next_delay(2000, 2 * MS);
+            let delay = commit_delay.next_delay(batch, 2000, 2 * MS);
             let arrived = delay.map_or(0, |it| u64::try_from(it.as_micros()).unwrap() / 20);
             if delay.is_some() {
                 commit_delay.record_outcome(arrived, batch);

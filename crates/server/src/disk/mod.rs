@@ -97,7 +97,7 @@ impl DiskThread {
             self.record_synced(&synced, now - started, now - written);
             self.watermark.log_fsync = now - written;
 
-            let delay = commit_delay.next_delay(synced.bytes, now - started);
+            let delay = commit_delay.next_delay(synced.txns, synced.bytes, now - started);
             worker.finish(&synced, &mut self)?;
             if let Some(delay) = delay {
                 let arrived = self.driver.log.wait_for_txns(synced.txns, delay);
