@@ -174,15 +174,18 @@ fn recipes_continue_on_a_server_that_returns_empty() -> Result<()> {
             mine.client().set("/ttl", b"").await?;
         }
 
+        // The stream skips a short-lived role, so the loss is awaited while it still lasts.
         server.kill9()?;
+        while within("the loss", roles.next()).await?.expect("a role")?.is_leader() {}
+
         std::fs::remove_dir_all(server.files())?;
         server.restart()?;
         // This znode has the zxid of the old one, unless a new session is faster.
         let other = sessions(&server).await?.client();
         other.create("/cached", b"new").await?;
 
-        while within("the loss", roles.next()).await? != Some(Ok(Role::Following)) {}
         while !within("leadership", roles.next()).await?.expect("a role")?.is_leader() {}
+        expect("candidates on the new server", &other.children("/latch").await?.names.len(), &1)?;
         let is_new = |change| matches!(change, Some(Change::Added(entry)) if entry.data == b"new");
         while !is_new(within("the new znode", changes.next()).await?) {}
         let (stat, mut change) = other.exists_and_watch("/ttl").await?;
