@@ -1,16 +1,18 @@
-//! The memory of CRLs and handshakes at their limits.
+//! The memory of CRLs, handshakes and large replies at their limits.
 
 use std::fs::{self, File};
-use std::io::{BufWriter, Write};
+use std::io::{BufWriter, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::thread;
 
 use anyhow::{Result, ensure};
 use harness::bad_clients::raise_file_limit;
+use harness::client::{create_body, encoded, watch_body};
 use harness::{Server, wait_until};
 use tls::Context;
+use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::tls::support::{DEADLINE, Pki, issue_and_revoke, wait_for_log, word};
+use crate::tls::support::{DEADLINE, Pki, Stream, connect, issue_and_revoke, wait_for_log, word};
 
 const CRL_BYTES_MAX: u64 = 16 << 20;
 const LIMIT_MIB: u64 = 64;
@@ -105,4 +107,57 @@ fn tls_large_unfinished_handshakes_fit_and_delay_no_small_one() -> Result<()> {
         ensure!(word(&pki.client(name)?, address, "ruok").is_ok() == is_admitted, "{name}");
     }
     wait_for_log(&server, "larger than 32 KiB").map(drop)
+}
+
+fn send_frame(stream: &mut Stream, parts: &[&[u8]]) -> Result<()> {
+    let payload = parts.concat();
+    stream.write_all(&u32::try_from(payload.len())?.to_be_bytes())?;
+    Ok(stream.write_all(&payload)?)
+}
+
+fn send_request(stream: &mut Stream, op: OpCode, body: &[u8]) -> Result<()> {
+    send_frame(stream, &[&1_i32.to_be_bytes(), &op.code().to_be_bytes(), body])
+}
+
+fn receive_frame(stream: &mut Stream) -> Result<Vec<u8>> {
+    let mut length = [0; 4];
+    stream.read_exact(&mut length)?;
+
+    let mut payload = vec![0; u32::from_be_bytes(length) as usize];
+    stream.read_exact(&mut payload)?;
+    Ok(payload)
+}
+
+/// Encrypted all at once, the replies would exceed the limit. Like kazoo, this client reads nothing
+/// while it sends.
+#[test]
+fn tls_unread_replies_share_one_value_that_is_overwritten() -> Result<()> {
+    const LARGE: usize = 1_000_000;
+    const GETS: usize = 100;
+    /// The reply header, and the length of the data.
+    const DATA_AT: usize = 20;
+
+    let pki = Pki::new()?;
+    let (server, address) = serve(&pki, "")?;
+    let mut stream = connect(&pki.client("server")?, address)?;
+    let handshake = [0, 0, 0, 30_000, 0, 0, 0].map(i32::to_be_bytes).concat();
+    send_frame(&mut stream, &[&handshake])?;
+    receive_frame(&mut stream)?;
+
+    let create = create_body("/value", Some(&vec![1; LARGE]), CreateMode::Persistent);
+    send_request(&mut stream, OpCode::Create, &create)?;
+    receive_frame(&mut stream)?;
+
+    let set = SetDataRequest { path: "/value".into(), data: Some(&vec![2; LARGE]), version: -1 };
+    for (op, body, count) in
+        [(OpCode::GetData, watch_body("/value", false), GETS), (OpCode::SetData, encoded(&set), 40)]
+    {
+        (0..count).try_for_each(|_| send_request(&mut stream, op, &body))?;
+    }
+
+    let old = vec![1; LARGE];
+    for _ in 0..GETS {
+        ensure!(receive_frame(&mut stream)?.get(DATA_AT..DATA_AT + LARGE) == Some(&old[..]));
+    }
+    server.check_peak(LIMIT_MIB)
 }
