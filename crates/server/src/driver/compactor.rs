@@ -8,7 +8,7 @@ use base::Zxid;
 use tree::{Compaction, Tree};
 
 use crate::driver::Driver;
-use crate::memory::MemoryBudget;
+use crate::memory::{MemoryBudget, TreeSize};
 
 /// Approximate size of a znode without its path and data.
 const ZNODE_BYTES: usize = 64;
@@ -92,7 +92,7 @@ impl Compactor {
         }
 
         // Writes during the last pass may have left holes behind it, or buffers may have gone.
-        let may_recover = zxid != last.zxid || !memory.is_full_at(used_bytes);
+        let may_recover = zxid != last.zxid || !memory.is_full();
         let interval = REPEAT_INTERVAL_MIN.max(last.took * REPEAT_FACTOR);
         memory.is_short() && may_recover && rest >= interval
     }
@@ -101,6 +101,10 @@ impl Compactor {
 /// The approximate memory of the znodes.
 pub(crate) fn tree_bytes(tree: &Tree) -> usize {
     tree.data_size() + tree.node_count() * ZNODE_BYTES
+}
+
+pub(super) fn tree_size(tree: &Tree) -> TreeSize {
+    TreeSize { bytes: tree_bytes(tree), pre_image_bytes: tree.pre_image_bytes() }
 }
 
 fn compact(driver: &Driver) -> Pass {
@@ -115,7 +119,9 @@ fn compact(driver: &Driver) -> Pass {
     while compaction.step(&mut driver.shared.replica.write().tree, step_bytes) {
         thread::sleep(PAUSE);
     }
-    driver.memory.measure_compacted();
+
+    let size = tree_size(&driver.shared.replica.read().tree);
+    driver.memory.measure_compacted(size);
 
     let took = started.elapsed();
     let freed_bytes = before_bytes.saturating_sub(driver.memory.used_bytes().unwrap_or(0));

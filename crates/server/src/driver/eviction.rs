@@ -6,6 +6,7 @@ use node::ServerMode;
 use tree::{ConnId, Watches};
 
 use crate::driver::Driver;
+use crate::driver::compactor::tree_size;
 use crate::memory::{MemoryBudget, guaranteed_connections, guaranteed_sessions, headroom};
 use crate::metrics::Refusal;
 use crate::net::connection_handle::ConnectionHandle;
@@ -16,14 +17,14 @@ const WATCH_BYTES: usize = 4;
 impl Driver {
     /// Measures memory usage and disconnects clients that exceed a budget. No lock may be held.
     pub(crate) fn enforce_memory_limits(&self) {
-        let pre_image_bytes = self.shared.replica.read().tree.pre_image_bytes();
-        let is_critical = self.memory.measure(pre_image_bytes);
+        let size = tree_size(&self.shared.replica.read().tree);
+        let is_critical = self.memory.measure(size);
 
         if is_critical
             && let Some(links) = &self.links
             && self.lock().engine.core.mode() == ServerMode::Leading
         {
-            links.close_lagging(pre_image_bytes);
+            links.close_lagging(size.pre_image_bytes);
         }
         self.enforce_output_limit();
 

@@ -40,6 +40,18 @@ const LOW_WATER_PERCENT: usize = 78;
 /// From this percentage on the tree is compacted, so that this comes before any refusal.
 const COMPACTION_PERCENT: usize = 75;
 
+/// Up to this percentage of the limit, memory that a restart would free does not count as used.
+/// Values that are rewritten during a snapshot leave holes, of which compaction closes only most.
+const HOLES_PERCENT: usize = 6;
+
+/// The size of the tree at a measurement.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TreeSize {
+    /// An estimate for the znodes, which need only be proportional to their memory.
+    pub(crate) bytes: usize,
+    pub(crate) pre_image_bytes: usize,
+}
+
 /// The memory limit of this process. In a server, call it only after [`crate::Server::start`], which
 /// applies `rookeeper.memoryLimit`.
 #[must_use]
@@ -64,6 +76,10 @@ pub(crate) struct Memory {
     gauge: &'static platform::memory::RssGauge,
     /// The usage at the last [`Memory::measure`]; 0 if it is unknown.
     measured_bytes: AtomicUsize,
+    /// The part of that usage which decides whether memory is short.
+    lasting_bytes: AtomicUsize,
+    /// The least usage so far, in thousandths of the size of the tree at that time.
+    best_per_mille: AtomicUsize,
     /// Holds the flag that memory is short.
     backpressure: Arc<Backpressure>,
     /// True while memory is exhausted and the connections exceed their guaranteed number.
@@ -87,6 +103,8 @@ impl Memory {
             has_excess_connections: false.into(),
             has_excess_sessions: false.into(),
             measured_bytes: 0.into(),
+            lasting_bytes: 0.into(),
+            best_per_mille: usize::MAX.into(),
             output: OutputBudget::new(MemoryBudget::CLIENT_OUTPUT.bytes(), backpressure.clone()),
             backpressure,
             input: InputBudget::new(MemoryBudget::PARTIAL_REQUESTS.bytes()),
@@ -107,22 +125,32 @@ impl Memory {
     }
 
     /// Reads the current usage and updates the low-memory state. Returns true if it is critical.
-    ///
-    /// The pre-images of snapshots are freed soon, so they count only once the limit is almost
-    /// reached.
-    pub(crate) fn measure(&self, pre_image_bytes: usize) -> bool {
-        let reserve = self.limit_bytes / 100 * (headroom::ADMISSION_PERCENT - HIGH_WATER_PERCENT);
-        let lasting = |used_bytes: usize| used_bytes.saturating_sub(pre_image_bytes.min(reserve));
+    pub(crate) fn measure(&self, tree: TreeSize) -> bool {
         let Some(mut used_bytes) = self.used_bytes() else { return false };
-        if !self.is_short() && lasting(used_bytes) > self.limit_bytes / 100 * HIGH_WATER_PERCENT {
+        if !self.is_short() && self.is_full_at(self.find_lasting(used_bytes, tree)) {
             headroom::purge();
             used_bytes = self.used_bytes().unwrap_or(used_bytes);
         }
 
         self.measured_bytes.store(used_bytes, Ordering::Relaxed);
-        self.record_usage(lasting(used_bytes), self.percent_max());
+        self.record_usage(self.find_lasting(used_bytes, tree), self.percent_max());
         self.resize_output_pool(used_bytes);
         used_bytes > self.critical_bytes()
+    }
+
+    /// Estimates the part of the usage that would be needed again after a restart.
+    fn find_lasting(&self, used_bytes: usize, tree: TreeSize) -> usize {
+        let percent = self.limit_bytes / 100;
+        let tree_kb = (tree.bytes / 1000).max(1);
+        let per_mille = used_bytes.div_ceil(tree_kb);
+        let best = self.best_per_mille.fetch_min(per_mille, Ordering::Relaxed).min(per_mille);
+
+        // The pre-images of snapshots are freed soon, so they count only near the limit.
+        let reserve = percent * (headroom::ADMISSION_PERCENT - HIGH_WATER_PERCENT);
+        let settled = used_bytes.saturating_sub(tree.pre_image_bytes);
+        let holes =
+            settled.saturating_sub(tree_kb.saturating_mul(best)).min(percent * HOLES_PERCENT);
+        used_bytes.saturating_sub((tree.pre_image_bytes + holes).min(reserve))
     }
 
     /// The usage at the last [`Memory::measure`], if the system reports it.
@@ -140,8 +168,12 @@ impl Memory {
         self.output.set_pool_bytes(pool_bytes.min(MemoryBudget::CLIENT_OUTPUT.bytes()));
     }
 
-    /// True if a server that has just started would refuse writes at this usage.
-    pub(crate) fn is_full_at(&self, used_bytes: usize) -> bool {
+    /// True if a server that has just started would refuse writes, by the last measurement.
+    pub(crate) fn is_full(&self) -> bool {
+        self.is_full_at(self.lasting_bytes.load(Ordering::Relaxed))
+    }
+
+    fn is_full_at(&self, used_bytes: usize) -> bool {
         used_bytes > self.limit_bytes / 100 * HIGH_WATER_PERCENT
     }
 
@@ -151,10 +183,13 @@ impl Memory {
     }
 
     /// Ends a shortage if a restart would. Call it when a compaction has freed what it could.
-    pub(crate) fn measure_compacted(&self) {
+    pub(crate) fn measure_compacted(&self, tree: TreeSize) {
         headroom::purge();
-        if let Some(used_bytes) = self.used_bytes().filter(|_| self.is_short()) {
-            self.record_usage(used_bytes, HIGH_WATER_PERCENT);
+
+        // During a snapshot the usage swings, and without its hysteresis so would the state.
+        let may_end = self.is_short() && tree.pre_image_bytes == 0;
+        if let Some(used_bytes) = self.used_bytes().filter(|_| may_end) {
+            self.record_usage(self.find_lasting(used_bytes, tree), HIGH_WATER_PERCENT);
         }
     }
 
@@ -168,6 +203,8 @@ impl Memory {
     }
 
     fn record_usage(&self, used_bytes: usize, percent_max: usize) {
+        self.lasting_bytes.store(used_bytes, Ordering::Relaxed);
+
         let was_short = self.is_short();
         let is_short = used_bytes > self.limit_bytes / 100 * percent_max;
         if is_short == was_short || self.backpressure.set_memory_short(is_short) == is_short {
@@ -189,6 +226,27 @@ impl Memory {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn holes_and_pre_images_count_only_beyond_their_bounds() {
+        const PERCENT: usize = 1_000_000;
+        let backpressure = Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED));
+        let memory = Memory::with_limit(100 * PERCENT, backpressure);
+
+        // The usage, the tree, its pre-images, and what counts.
+        for [used, tree, pre_images, lasting] in [
+            [40, 30, 0, 40],
+            [75, 60, 0, 75],
+            [88, 60, 10, 75],
+            [96, 60, 20, 82],
+            [81, 60, 0, 75],
+            [84, 60, 0, 78],
+            [86, 64, 0, 80],
+        ] {
+            let size = TreeSize { bytes: tree * PERCENT, pre_image_bytes: pre_images * PERCENT };
+            assert_eq!(memory.find_lasting(used * PERCENT, size) / PERCENT, lasting, "at {used}%");
+        }
+    }
 
     #[test]
     fn low_memory_state_has_hysteresis() {
