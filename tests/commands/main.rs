@@ -21,6 +21,7 @@ mod data {
     mod history;
     mod records;
     pub mod undo;
+    mod undo_hints;
 }
 
 mod doctor {
@@ -57,6 +58,7 @@ mod subtrees {
     mod permissions;
     pub mod space;
     mod subcommands;
+    mod whole_subtrees;
 }
 
 mod znodes {

@@ -10,9 +10,10 @@ use std::time::Duration;
 use anyhow::Result;
 use harness::client::Session;
 use harness::ensemble::{Ensemble, Id};
-use harness::runbook::documented;
-use harness::{Settings, Workspace, ours};
+use harness::runbook::{documented, scale};
+use harness::{ChildProcess, Settings, Workspace, ours};
 use rustix::net;
+use wire::CreateMode;
 
 use crate::ensemble::sessions_and_top::owner;
 
@@ -43,12 +44,13 @@ pub(crate) fn beside<T>(mut step: impl FnMut() + Send, work: impl FnOnce() -> T)
 #[test]
 fn deleted_znodes_return_while_a_sibling_is_written() -> Result<()> {
     let (workspace, _ensemble, on_member) = unprepared()?;
-    workspace.stdout(
+    workspace.stdout(&format!(
         "export ROOKEEPER_AUTH=digest:app:secret; rookeeper create -p /app/live 0
-         for job in a b/c 'd e'; do rookeeper create -p --acl auth::cdrwa \"/app/jobs/$job\" x; done
+         for job in b/c 'd e' $(seq {}); do rookeeper create -p --acl auth::cdrwa \"/app/jobs/$job\" x; done
          rookeeper create /app/db x; rookeeper export /app/jobs before.json
          printf 'deleteall /app/jobs\ndelete /app/db\n' | rookeeper shell",
-    );
+        3 * scale()
+    ));
     let (mut writer, mut count) = (Session::open(workspace.address.parse()?, 30_000)?, 0);
     let write = || {
         count += 1;
@@ -91,7 +93,13 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
     let address = workspace.address.parse()?;
     let _innocent = owner(address, "innocent", 30_000)?;
     // The limit may refuse a session.
-    let flood = || drop(open_session_from([127, 0, 0, 7], address));
+    let flood = || {
+        std::thread::scope(|scope| {
+            for _ in 0..scale() {
+                scope.spawn(|| drop(open_session_from([127, 0, 0, 7], address)));
+            }
+        });
+    };
     let script = documented("rookeeper top").replace("10.0.0.7", "127.0.0.7").replace("=100", "=2");
     let steps: Vec<_> = script.lines().map(|line| format!("{on_member}; {line}")).collect();
     beside(flood, || {
@@ -114,14 +122,49 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
 #[test]
 fn a_local_operator_on_a_follower_repairs_an_acl() -> Result<()> {
     let (workspace, _ensemble, on_member) = unprepared()?;
+    workspace.stdout("rookeeper create /app; rookeeper create /app/db kept");
+    let mut application = Session::open(workspace.address.parse()?, 30_000)?;
+    let mut last = String::new();
+    for _ in 0..20 * scale() {
+        last = application.create("/app/n-", b"", CreateMode::PersistentSequential)?;
+    }
+
     workspace.stdout(
-        "rookeeper create /app; rookeeper create /app/db kept
-         for path in /app/db /app /; do rookeeper shell setAcl $path ip:192.0.2.1:r; done",
+        "for path in $(rookeeper ls -R /app | tac) /; do echo setAcl $path ip:192.0.2.1:r; done |
+         rookeeper shell --stop-on-error",
     );
     workspace.expect("rookeeper get /app/db", 1, "permission denied");
-    workspace.stdout(&format!("{on_member}; {}", documented("rookeeper shell")));
+
+    let retry = || drop(application.set_data(&last, b"retried"));
+    beside(retry, || workspace.stdout(&format!("{on_member}; {}", documented("rookeeper shell"))));
+    application.set_data(&last, b"accepted")?;
     assert_eq!(workspace.stdout("rookeeper set /app 1 >&2; rookeeper get /app/db"), "kept");
     Ok(())
+}
+
+#[test]
+fn a_stuck_lock_passes_to_its_waiters() -> Result<()> {
+    let (workspace, _ensemble, on_member) = unprepared()?;
+    let start = |job: &str| {
+        let script = format!("exec rookeeper lock /locks/nightly -- sh -c '{job}'");
+        ChildProcess::start(&mut workspace.command(&script))
+    };
+    let mut holder = start("echo holding; exec sleep 600")?;
+    holder.wait_for_line("holding")?;
+
+    let count = 2 * scale();
+    let mut waiters = (0..count).map(|_| start("echo done")).collect::<Result<Vec<_>>>()?;
+    harness::assert_soon("all wait", || {
+        workspace.stdout("rookeeper ls /locks/nightly").lines().count() == 1 + count
+    });
+
+    let script = documented("rookeeper sessions");
+    let (find, close) = script.split_once('\n').unwrap();
+    let listing = workspace.run(&format!("{on_member}; {find}"), 1).stdout;
+    let session = listing.split_whitespace().find(|word| word.starts_with("0x")).unwrap();
+    workspace.stdout(&format!("{on_member}; {}", close.replace("0x200004f2a3c0001", session)));
+
+    waiters.iter_mut().try_for_each(|waiter| waiter.wait_for_line("done").map(drop))
 }
 
 /// C-214

@@ -45,5 +45,6 @@ mod shell {
 
 mod subtrees {
     mod copies_beside_java;
+    mod full_memory;
     mod leak;
 }

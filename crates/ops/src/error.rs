@@ -82,4 +82,33 @@ macro_rules! about {
     )*};
 }
 
-about! { AccessError CreateError DeleteError MultiError ReadError ReconfigError SetAclError SetError }
+about! { AccessError CreateError DeleteError MultiError ReconfigError SetAclError SetError }
+
+impl<T> PathContext<T> for Result<T, rookeeper_client::ReadError> {
+    fn for_path(self, path: &str) -> CommandResult<T> {
+        self.map_err(|error| {
+            let code = error.code();
+            explain_refused_list(CommandError { code, ..request_error(code, &error, path) })
+        })
+    }
+}
+
+/// True if a read has failed because the server has no memory for its list of children. No other
+/// read of a single znode gets these codes.
+pub(crate) fn is_refused_list(code: Option<ErrorCode>) -> bool {
+    matches!(code, Some(ErrorCode::MarshallingError | ErrorCode::OperationTimeout))
+}
+
+/// Adds the cause and the remedy to the error of a read, if the server has refused a long list.
+#[must_use]
+pub fn explain_refused_list(error: CommandError) -> CommandError {
+    if !is_refused_list(error.code) {
+        return error;
+    }
+
+    error.with_line(
+        "the list of children is too long for the server's memory limit; on a member, \
+         `rookeeper du --config zoo.cfg` and `rookeeper find PATH --config zoo.cfg` do without it, \
+         and find's --delete removes the old children",
+    )
+}

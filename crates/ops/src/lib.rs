@@ -26,7 +26,9 @@ pub mod space;
 pub mod subtree;
 pub mod undo;
 
-pub use error::{PathContext, check_path, is_connection_error, keeper_error, request_error};
+pub use error::{
+    PathContext, check_path, explain_refused_list, is_connection_error, keeper_error, request_error,
+};
 pub use json::{NodeContent, stat_json};
 pub use local::LocalMember;
 pub use progress::Progress;

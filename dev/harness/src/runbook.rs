@@ -19,6 +19,15 @@ pub fn documented(start: &str) -> String {
     script.unwrap_or_else(|| panic!("no script in the runbook starts with {start:?}")).to_owned()
 }
 
+/// The factor for the size of each incident, which `ROOKEEPER_INCIDENT_SCALE` sets.
+///
+/// # Panics
+/// Panics if the variable is not a number.
+#[must_use]
+pub fn scale() -> usize {
+    workspace::size("ROOKEEPER_INCIDENT_SCALE", 1, 1).expect("the scale is a number")
+}
+
 /// Runs "The tree is too large" on the member in `folder`, beside an application at `root`. Cleanups
 /// of that root and of the application's `directory` must be refused, and one of `/locks` must work.
 ///

@@ -164,15 +164,15 @@ fn a_scan_keeps_its_bounds_and_outlives_a_purge() {
 }
 
 #[test]
-fn a_member_counts_only_what_is_committed_and_names_the_member_to_ask() {
+fn a_member_counts_only_what_is_committed_and_guesses_no_member() {
     let (mut ensemble, workspace) =
         (Ensemble::of(&ours(3)).start().unwrap(), Workspace::without_server());
     workspace.stdout(&format!("rookeeper create /a --server {}", ensemble.addr(2)));
     let config = ensemble.folder(1).join("zoo.cfg");
     let history = format!("rookeeper history /a --config {}", config.display());
-    assert!(
-        workspace.stdout(&format!("{history} --since 1h")).contains("session opened on member 2")
-    );
+    let unknown = workspace.run(&format!("{history} --since 1h"), 0);
+    assert!(unknown.stdout.ends_with("  unknown\n"), "{}", unknown.stdout);
+    assert!(unknown.stderr.contains("run this on each other member"), "{}", unknown.stderr);
     let joined = format!("{history} --clients-from {}", ensemble[2].data_dir().display());
     harness::assert_soon("the client is named", || {
         workspace.stdout(&joined).contains("127.0.0.1:")

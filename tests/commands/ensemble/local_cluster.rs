@@ -21,6 +21,10 @@ fn members_change_without_credentials_and_acls_still_hold() {
     workspace.stdout(
         "rookeeper rm /secret; $(rookeeper history /secret 2>&1 | grep 'rookeeper undo') --yes",
     );
+    workspace.stdout(&format!("rookeeper create /elsewhere --server localhost:{}", port + 1));
+    harness::assert_soon("another member's client is named", || {
+        workspace.stdout("rookeeper history /elsewhere").contains("127.0.0.1:")
+    });
     workspace.stdout("rookeeper cluster transfer-leader");
     workspace.stdout("rookeeper cluster promote 4; rookeeper cluster remove 3");
     ensemble.request("restart 3", "server 3 is process").unwrap();

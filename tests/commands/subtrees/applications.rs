@@ -11,10 +11,15 @@ const KAFKA: &str =
     "admin/delete_topics brokers/ids brokers/topics config/changes controller_epoch";
 
 /// Some leaves of each application. The first has a parent.
-const APPLICATIONS: [(&str, &str); 15] = [
+const APPLICATIONS: [(&str, &str); 20] = [
     ("Kafka", KAFKA),
     ("ClickHouse", "t/block_numbers/202601 t/mutations t/replicas/r1/queue"),
     ("ClickHouse", "zero_copy/s3 task_queue/ddl"),
+    ("ClickHouse", "keeper_map_tables/t/data/AQAAAA keeper_map_tables/t/metadata/tables/t1"),
+    ("Accumulo", "id/table_locks/1 id/root_tablet id/tservers"),
+    ("Accumulo", "accumulo/id/fate accumulo/instances"),
+    ("Zuul", "zuul/semaphores/tenant zuul/components keystorage"),
+    ("Zuul", "nodepool/requests-lock/1 nodepool/requests"),
     ("HBase", "replication/peers hbaseid rs splitWAL"),
     ("Solr", "overseer/queue collections live_nodes"),
     ("Pulsar", "counters/producer-name managed-ledgers"),

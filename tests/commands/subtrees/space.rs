@@ -101,6 +101,24 @@ fn change_at_random(session: &mut Session, random: &mut Prng) {
 }
 
 #[test]
+fn listings_go_on_past_an_unreadable_znode() {
+    let here = Workspace::new();
+    here.stdout(
+        "rookeeper create -p /app/a-secret/inner x; rookeeper create -p /app/open/last x
+         rookeeper shell setAcl /app/a-secret world:anyone:a",
+    );
+
+    for command in ["tree /", "ls -R /", "shell tree /", "shell find / last", "shell grep /app x"] {
+        let outcome = here.run(&format!("rookeeper {command}"), 1);
+        assert!(outcome.stdout.contains("last"), "{command}: {}", outcome.stdout);
+        assert!(outcome.stderr.contains("Insufficient permission : /app/a-secret;"), "{command}");
+    }
+
+    let as_in_apache = here.run("rookeeper shell ls -R /app", 1);
+    assert!(as_in_apache.stdout.ends_with("/app/open\n"), "{}", as_in_apache.stdout);
+}
+
+#[test]
 fn what_an_acl_hides_is_named_and_fails_the_command() {
     let here = Workspace::new();
     here.stdout(
@@ -199,6 +217,33 @@ fn a_denied_delete_does_not_keep_the_rest_of_its_batch() {
     let cleanup = "rookeeper find /t -mtime +0s -delete --yes";
     here.expect(cleanup, 1, "no permission to delete 1 znodes, such as /t/fixed/x");
     assert_eq!(here.stdout("rookeeper ls /t"), "fixed\n");
+}
+
+#[test]
+fn a_subtree_that_changes_after_the_plan_stays_whole() {
+    let here = Workspace::new();
+    let mut session = open(&here);
+    create_all(&mut session, "/t");
+    for name in ["held", "idle", "set", "used"] {
+        create_all(&mut session, &format!("/t/{name} /t/{name}/a /t/{name}/b"));
+    }
+    here.stdout(DATE_CHANGES);
+
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    let client = runtime.block_on(async { Client::connect(&here.address).await }).unwrap();
+    let age_ms = Range::parse_days("+0s").unwrap();
+    let filter = Filter { age_ms, takes_subtrees: true, ..Filter::default() };
+    let cleanup =
+        runtime.block_on(Cleanup::plan(&client, &client, "/t", &filter, &mut |_, _| {})).unwrap();
+
+    create_all(&mut session, "/t/held/a/lock /t/used/b/lock");
+    session.delete("/t/used/b/lock").unwrap();
+    session.set_data("/t/set/a", b"").unwrap();
+
+    let mut outcome = CleanupOutcome::default();
+    runtime.block_on(cleanup.apply(&client, CLEANUP_RATE, &mut |it| outcome = it.clone())).unwrap();
+    assert_eq!([outcome.deleted, outcome.changed], [3, 9]);
+    assert_eq!(here.stdout("rookeeper ls -R /t").lines().count(), 11);
 }
 
 #[test]

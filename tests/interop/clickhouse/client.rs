@@ -114,6 +114,23 @@ fn clickhouse_features_survive_kills_and_java_replays_the_log() -> Result<()> {
     Ok(())
 }
 
+/// The rows of a table with only a key are empty znodes.
+#[test]
+fn a_cleanup_refuses_the_rows_of_a_keeper_map() -> Result<()> {
+    let here = harness::Workspace::new();
+    let mut client = start_clickhouse(&here.address, here.folder.path(), "")?;
+    client.call("CREATE TABLE db.keys (k UInt64) ENGINE KeeperMap('/keys') PRIMARY KEY k")?;
+    client.call("INSERT INTO db.keys SELECT number FROM numbers(5)")?;
+    here.stdout("rookeeper create /dated ''; sleep 0.01");
+
+    for place in ["/maps", "/maps/keys/data --maxdepth 1", "/maps/keys/data --subtrees"] {
+        let cleanup = format!("rookeeper find {place} --empty --mtime +0s --delete --yes");
+        here.expect(&cleanup, 1, "ClickHouse owns");
+    }
+    ensure!(client.call("SELECT count() FROM db.keys")? == "5");
+    client.shutdown()
+}
+
 /// Inserts and scans rows, and returns the number of requests that the server has received.
 fn count_requests(settings: fn(&Path) -> Settings, rows: u64) -> Result<i64> {
     let server = Server::temporary(Kind::rookeeper(), settings)?;

@@ -34,6 +34,7 @@ pub struct MemberConfig {
     pub membership: Option<(i64, String)>,
     plain_address: SocketAddr,
     tls_address: SocketAddr,
+    memory_limit_bytes: Option<usize>,
 }
 
 impl MemberConfig {
@@ -64,6 +65,7 @@ impl MemberConfig {
             membership: ensemble.map(|it| (it.my_id, it.membership.committed.to_text())),
             plain_address: listen_address(&config, false),
             tls_address: listen_address(&config, true),
+            memory_limit_bytes: config.memory_limit_bytes,
         })
     }
 
@@ -72,7 +74,14 @@ impl MemberConfig {
         let Unlisted { dirs, members, client_port } = unlisted;
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), client_port.unwrap_or(0));
         let membership = Some((id, members));
-        MemberConfig { file, dirs, membership, plain_address: address, tls_address: address }
+        MemberConfig {
+            file,
+            dirs,
+            membership,
+            plain_address: address,
+            tls_address: address,
+            memory_limit_bytes: None,
+        }
     }
 
     /// The value of `--config` in a client command, if it has one.
@@ -85,6 +94,11 @@ impl MemberConfig {
         let address = if has_tls { self.tls_address } else { self.plain_address };
         let address = Server { host: address.ip().to_string(), port: address.port() };
         LocalMember { address, data_dir: self.dirs.data_dir.clone() }
+    }
+
+    /// What `du` and `find` may use of this server's machine.
+    pub(crate) fn for_walks(&self) -> ops::space::Member {
+        ops::space::Member::new(self.dirs.clone(), self.memory_limit_bytes)
     }
 
     /// Checks that the server accepts this user as its operator. A client would only keep retrying.
@@ -245,6 +259,23 @@ pub struct DevelopmentServer {
     pub is_member: bool,
     /// Reaches it as an operator, with the chroot of `--server`.
     pub connection: ConnectionOptions,
+}
+
+impl DevelopmentServer {
+    /// The directories of the other members of `rookeeper ensemble`, also of the stopped ones.
+    pub(crate) fn find_other_members(&self) -> Vec<PathBuf> {
+        let is_member_folder = |folder: &Path| {
+            let name = folder.file_name().and_then(|name| name.to_str());
+            name.and_then(|name| name.strip_prefix("server-")?.parse::<u16>().ok()).is_some()
+        };
+
+        // Each member has `server-ID/data`.
+        let own = self.dirs.data_dir.parent().filter(|it| self.is_member && is_member_folder(it));
+        let siblings = own.and_then(|own| own.parent()?.read_dir().ok()).into_iter().flatten();
+        let folders = siblings.flatten().map(|entry| entry.path());
+        let others = folders.filter(|it| is_member_folder(it) && Some(it.as_path()) != own);
+        others.map(|it| it.join("data")).filter(|it| it.join("version-2").is_dir()).collect()
+    }
 }
 
 /// Asks the servers of `--server` on this machine for their directories.

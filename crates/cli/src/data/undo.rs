@@ -17,7 +17,7 @@ use serde_json::json;
 
 use crate::common::connection::ConnectionOptions;
 use crate::common::session::{parse_path, with_session};
-use crate::data::history::{SourceOptions, progress_bar};
+use crate::data::history::{Opened, SourceOptions, progress_bar};
 
 /// How long a server may take to name its ensemble.
 const ID_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
@@ -50,7 +50,7 @@ impl Arguments {
     /// Chooses the source of the history and the servers to change.
     pub(super) fn run(self) -> CommandResult<ExitCode> {
         let Arguments { undo, source: options, connection } = self;
-        let (source, own) = options.open(&connection)?;
+        let Opened { source, own, .. } = options.open(&connection)?;
 
         // The command that a cleanup prints must mean the same, whatever `ROOKEEPER_SERVER` has.
         let is_server_named = match undo.deleted_by {

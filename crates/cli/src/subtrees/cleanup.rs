@@ -17,8 +17,8 @@ use crate::common::session::Options;
 
 #[derive(clap::Args)]
 pub(super) struct DeleteOptions {
-    /// Plan to delete the matches below PATH, except ephemerals and znodes with children. It needs
-    /// a minimum age.
+    /// Plan to delete the matches below PATH, except ephemerals. A znode with children goes only
+    /// with --subtrees. It needs a minimum age.
     #[arg(long)]
     pub(super) delete: bool,
 
@@ -84,7 +84,7 @@ impl DeleteOptions {
         allowed.map_err(|error| error.advise("--force deletes them anyway"))?;
         applied
             .map_err(|error| error.advise("a new run deletes the rest once that is corrected"))?;
-        plan.unreadable.check()
+        plan.check_complete()
     }
 }
 
@@ -96,6 +96,10 @@ fn print_plan(plan: &CleanupSummary) {
         escape_field(&plan.path),
         show_time(plan.cutoff_ms)
     );
+    if plan.subtrees > 0 {
+        outln!("They form {} whole subtrees:", plan.subtrees);
+    }
+
     let width = plan.planned.to_string().len();
     for Group { pattern, count, example } in &plan.groups {
         let example = if *count > 1 { format!("  (such as {example})") } else { String::new() };
@@ -114,6 +118,8 @@ fn print_plan(plan: &CleanupSummary) {
     let kept = [
         (plan.kept_ephemeral, "that are ephemeral"),
         (plan.kept_with_children, "that have children"),
+        (plan.kept_with_data, "subtrees that have data"),
+        (plan.kept_too_large, "subtrees that are too large for one atomic request"),
         (plan.kept_in_doubt, "whose age is in doubt"),
     ];
     for (count, reason) in kept.into_iter().filter(|(count, _)| *count > 0) {

@@ -16,7 +16,7 @@ use serde_json::json;
 use storage::DirectoryOptions;
 
 use super::wide_session::{with_wide_session, without_chroot};
-use crate::common::local::MEMBER_ID;
+use crate::common::local::{MEMBER_ID, MemberConfig};
 use crate::common::output::{StderrObserver, align_columns, show_bytes};
 use crate::common::session::{Options, parse_path};
 
@@ -123,8 +123,11 @@ impl Du {
     fn measure(&self, each: impl FnMut(Usage)) -> CommandResult<Measured> {
         let connection = &self.options.connection;
         let Some(files) = self.files() else {
+            let member = connection.member.as_ref().map(MemberConfig::for_walks);
             return with_wide_session(connection, async |client| {
-                let mut measured = measure(client, &self.path, &mut |_, _| {}, each).await?;
+                let progress = &mut |_, _| {};
+                let mut measured =
+                    measure(client, &self.path, member.as_ref(), progress, each).await?;
                 without_chroot(client, connection, async |top| measured.find_owners(top).await)
                     .await?;
                 Ok(measured)

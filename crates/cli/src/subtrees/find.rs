@@ -6,17 +6,19 @@ use std::process::ExitCode;
 use command::{CommandResult, eprint_line, write_output};
 use formats::escape::{escape_field, escape_json};
 use ops::space::{Cleanup, Filter, Found, Range, ZnodeType, find};
+use rookeeper_client::Client;
 use serde_json::Value;
 
 use super::cleanup::{DeleteOptions, undo_options};
 use super::wide_session::{with_wide_session, without_chroot};
+use crate::common::local::MemberConfig;
 use crate::common::session::{Options, parse_path};
 
 /// The output is written in pieces of about this size.
 const WRITE_BYTES: usize = 64 << 10;
 
 /// The options that may have a single dash, as in find(1).
-const SINGLE_DASH: [&str; 11] = [
+const SINGLE_DASH: [&str; 12] = [
     "-name",
     "-mtime",
     "-mmin",
@@ -27,6 +29,7 @@ const SINGLE_DASH: [&str; 11] = [
     "-type",
     "-mindepth",
     "-maxdepth",
+    "-subtrees",
     "-delete",
 ];
 
@@ -65,7 +68,8 @@ enum Type {
 #[command(after_help = "Examples:
   rookeeper find / 'lock-*'
   rookeeper find / --children +10000
-  rookeeper find /locks --maxdepth 1 --empty --mtime +7d --delete")]
+  rookeeper find /locks --maxdepth 1 --empty --mtime +7d --delete
+  rookeeper find /mutexes --subtrees --mtime +7d --delete")]
 pub struct Find {
     /// Path of the subtree.
     #[arg(value_parser = parse_path)]
@@ -122,9 +126,15 @@ struct Tests {
     #[arg(long, value_name = "LEVELS")]
     mindepth: Option<u32>,
 
-    /// At most this many levels below PATH. Deeper levels are not read.
+    /// At most this many levels below PATH. Only --subtrees reads deeper levels.
     #[arg(long, value_name = "LEVELS")]
     maxdepth: Option<u32>,
+
+    /// Take each child of PATH as a whole, or each topmost znode that passes the tests of name and
+    /// depth. All znodes in it must have the age, be persistent, and have no data, which is all that
+    /// --empty then means.
+    #[arg(long, conflicts_with_all = ["childless", "children", "size", "kind"])]
+    subtrees: bool,
 }
 
 /// Refuses the character classes of find(1), which would silently match nothing here.
@@ -154,17 +164,16 @@ impl Find {
             });
         }
 
-        let found = with_wide_session(connection, async |client| {
-            find(client, &self.path, &filter, &mut |_, _| {}).await
+        with_wide_session(connection, async |client| {
+            let mut found = find(client, &self.path, &filter, &mut |_, _| {}).await?;
+            let in_doubt = print_paths(client, &mut found, self.options.json).await?;
+            if in_doubt > 0 {
+                eprint_line(&format!(
+                    "note: {in_doubt} more count as young, because their age is in doubt"
+                ));
+            }
+            found.unreadable.check()
         })?;
-        print_paths(&found, self.options.json);
-        if found.in_doubt > 0 {
-            let count = found.in_doubt;
-            eprint_line(&format!(
-                "note: {count} more count as young, because their age is in doubt"
-            ));
-        }
-        found.unreadable.check()?;
         Ok(ExitCode::SUCCESS)
     }
 
@@ -191,20 +200,23 @@ impl Find {
                 Type::D => ZnodeType::Directory,
                 Type::F => ZnodeType::File,
             }),
+            takes_subtrees: tests.subtrees,
+            member: self.options.connection.member.as_ref().map(MemberConfig::for_walks),
             name_bytes_max: None,
         }
     }
 }
 
-/// Prints a line for each path, or one JSON array.
-fn print_paths(found: &Found, as_json: bool) {
+/// Prints a line for each path, or one JSON array. Returns the result of [`Found::visit`].
+async fn print_paths(client: &Client, found: &mut Found, as_json: bool) -> CommandResult<u64> {
     let mut text = String::from(if as_json { "[" } else { "" });
-    for (index, path) in found.paths().enumerate() {
+    let mut separator = "";
+    let print = |path: &str| {
         if as_json {
-            text += if index > 0 { "," } else { "" };
+            text += std::mem::replace(&mut separator, ",");
             text += &escape_json(&Value::from(path).to_string());
         } else {
-            text += &escape_field(&path);
+            text += &escape_field(path);
             text += "\n";
         }
 
@@ -212,10 +224,12 @@ fn print_paths(found: &Found, as_json: bool) {
             write_output(text.as_bytes());
             text.clear();
         }
-    }
+    };
+    let in_doubt = found.visit(client, print).await?;
 
     text += if as_json { "]\n" } else { "" };
     write_output(text.as_bytes());
+    Ok(in_doubt)
 }
 
 #[cfg(test)]

@@ -26,14 +26,15 @@ impl SubtreeCommand for Tree {
     async fn execute(&self, context: &Context<'_>) -> CommandResult {
         let depth = self.depth.unwrap_or(usize::MAX);
         let root = check_path(&self.path)?;
-        let subtree = Subtree::load_to_depth(context.client, root, depth).await?;
+        let mut subtree = Subtree::load_to_depth(context.client, root, depth).await?;
+        let unreadable = subtree.skip_unreadable();
 
         let drawn = draw(&subtree, root, depth)?;
         let count = drawn.len() - 1;
         let mut output = CommandOutput::rows(drawn);
         output.lines.push(format!("\n{count} znodes"));
         output.print(context.prints_json);
-        Ok(())
+        unreadable.check()
     }
 }
 

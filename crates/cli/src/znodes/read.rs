@@ -62,19 +62,21 @@ impl Operation for List {
             CommandOutput::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
         };
 
-        let output = if self.recursive {
-            rows(Subtree::load(client, path).await?.paths()?)
-        } else {
-            let children = client.children(path).await;
-            let mut children =
-                children.map_err(|error| CommandError::request(path, error.code(), &error))?;
-            children.names.sort();
-            let mut output = rows(children.names);
-            output.value = json!({ "path": path, "children": output.value });
-            output.with_stat(&children.stat, false)
-        };
+        if self.recursive {
+            let mut subtree = Subtree::load(client, path).await?;
+            let unreadable = subtree.skip_unreadable();
+            rows(subtree.paths()?).print(options.json);
+            return unreadable.check();
+        }
 
-        output.print(options.json);
+        let mut children = client.children(path).await.map_err(|error| {
+            ops::explain_refused_list(CommandError::request(path, error.code(), &error))
+        })?;
+        children.names.sort();
+
+        let mut output = rows(children.names);
+        output.value = json!({ "path": path, "children": output.value });
+        output.with_stat(&children.stat, false).print(options.json);
         Ok(())
     }
 }

@@ -81,7 +81,6 @@ export default {
     "受 ACL 限制，你无法读取此子树的部分历史；请登录，或使用 rookeeper undo",
   "the history belongs to another ensemble: {Reason}": "历史记录属于另一个集群：{Reason}",
   "the undo is incomplete: sequence numbers may recur, because {Reason}": "撤销不完整：序号可能重复，原因是：{Reason}",
-  "unknown; session opened on member {id}": "未知；会话建立于成员 {id}",
   "{path} gets an interim ACL, which lets this client finish": "{path} 将使用过渡 ACL，以便当前客户端完成操作",
   "the history does not go back that far": "历史记录无法追溯到那么早",
   "the earliest moment is {moment}": "最早可追溯到 {moment}",

@@ -45,6 +45,13 @@ pub(super) static LAYOUTS: &[Layout] = &[
         names: "counter log logs_to_keep max_log_ptr metadata replicas",
         has_own_root: true,
     },
+    // A KeeperMap table: StorageKeeperMap.cpp. The row of a table with only a key has no data.
+    Layout {
+        application: "ClickHouse",
+        signatures: &["data metadata/tables"],
+        names: "data metadata",
+        has_own_root: false,
+    },
     // The default paths of the server's settings
     Layout {
         application: "ClickHouse",
@@ -126,6 +133,35 @@ pub(super) static LAYOUTS: &[Layout] = &[
         names: "ASSIGNMENT_METADATA CONFIGS CONTROLLER CUSTOMIZEDVIEW EXTERNALVIEW IDEALSTATES \
                 INSTANCES LIVEINSTANCES PROPERTYSTORE STATEMODELDEFS STATUS TARGETEXTERNALVIEW",
         has_own_root: true,
+    },
+    // An instance: Constants.java
+    Layout {
+        application: "Accumulo",
+        signatures: &["root_tablet tservers", "table_locks tservers"],
+        names: "bulk_failed_copyq config dead fate gc hdfs_reservations managers masters monitor \
+                namespaces next_file problems recovery root_tablet table_locks tables tservers \
+                users wals",
+        has_own_root: true,
+    },
+    // The directory of all instances
+    Layout {
+        application: "Accumulo",
+        signatures: &["accumulo/instances"],
+        names: "accumulo",
+        has_own_root: false,
+    },
+    // The developer guide's map of ZooKeeper. Nodepool runs the machines for Zuul's jobs.
+    Layout {
+        application: "Zuul",
+        signatures: &[
+            "zuul/components",
+            "zuul/events",
+            "zuul/tenant",
+            "nodepool/launchers",
+            "nodepool/requests",
+        ],
+        names: "keystorage nodepool zuul",
+        has_own_root: false,
     },
     // A service: ZookeeperRegistry.java. The name of a registration is an encoded URL.
     Layout {

@@ -67,14 +67,14 @@ impl Clients {
         Some(Client { address: *address, identities, member: *member, exact: found.is_exact })
     }
 
-    /// The client, or else where its session began; it may have moved. The text is not escaped.
+    /// The client, as text that is not escaped. For an unknown one it names no member: the session
+    /// id tells only where the session began, and the session may have moved before the change.
     #[must_use]
     pub fn describe(&self, change: &Change) -> String {
-        match (self.find(change), change.session_member()) {
-            (Some(client), _) => client.to_string(),
-            (None, Some(member)) => format!("unknown; session opened on member {member}"),
-            (None, None) if change.cause == Cause::Cleanup => "the server".to_owned(),
-            (None, None) => "unknown".to_owned(),
+        match self.find(change) {
+            Some(client) => client.to_string(),
+            None if change.cause == Cause::Cleanup => "the server".to_owned(),
+            None => "unknown".to_owned(),
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::usage::{LogChanges, Totals, Usage, ZnodeSize};
 use crate::{Observer, Result, Silent};
 
 /// A read can overlap an append or a purge. Damage shows in every attempt.
-const ATTEMPTS: usize = 3;
+pub(super) const ATTEMPTS: usize = 3;
 
 type Visit<'a> = &'a mut dyn FnMut(&str, ZnodeSize);
 
@@ -243,7 +243,7 @@ fn read_archive(
 }
 
 /// Leaves out the remedies of `storage`, which are about starting a server.
-fn describe_error(error: storage::Error) -> String {
+pub(super) fn describe_error(error: storage::Error) -> String {
     match error {
         storage::Error::Refused(it) if !it.detail.is_empty() => {
             format!("{} is damaged or incomplete: {}", it.file.display(), it.detail)

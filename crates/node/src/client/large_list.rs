@@ -18,6 +18,9 @@ pub trait ListMonitor: Debug + Send + Sync {
     /// Called once for a reply with a large list, under the locks of the replica and the outbox.
     /// `bytes` is the size of the encoded names of the reply's largest list.
     fn on_large_list(&self, session: SessionId, path: &str, bytes: usize);
+
+    /// Called under the same locks if a list exceeds its limit of `bytes_max`, and is refused.
+    fn on_refused_list(&self, session: SessionId, path: &str, bytes_max: usize);
 }
 
 /// The path and size of the largest list in one reply, if that list is large.

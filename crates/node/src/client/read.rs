@@ -121,6 +121,27 @@ impl<'a> ReadContext<'a> {
         }
     }
 
+    /// Reports a request whose reply exceeds its limit, with the first path that it names.
+    fn report_refused(&self, request: &ReadRequest<'_>) {
+        let path = if let ReadRequest::GetChildren(args) | ReadRequest::GetChildren2(args) = request
+        {
+            &args.path
+        } else if let ReadRequest::MultiRead(parts) = request
+            && let Some(MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) =
+                parts.first()
+        {
+            &args.path
+        } else if let ReadRequest::GetEphemerals(prefix) = request {
+            prefix.as_deref().unwrap_or("/")
+        } else {
+            return;
+        };
+
+        if let Some(monitor) = &self.conn.list_monitor {
+            monitor.on_refused_list(self.session, path, self.list_bytes_max);
+        }
+    }
+
     pub(super) fn check_acl(&self, perms: i32, node: NodeRef<'_>) -> Result<(), ErrorCode> {
         if self.rules.skip_acl {
             return Ok(());
@@ -284,7 +305,10 @@ fn respond_long(
 ) -> Result<Option<usize>, ErrorCode> {
     let acl_cache = AclCache::default();
     let context = ReadContext { acl_cache: Some(&acl_cache), is_reserved: true, ..*context };
-    let bytes = measure_list(&replica.tree, &context, request).ok_or(TOO_LONG)?;
+    let Some(bytes) = measure_list(&replica.tree, &context, request) else {
+        context.report_refused(request);
+        return Err(TOO_LONG);
+    };
 
     out.truncate(body_start);
     if !(context.conn.reserve_reply)(out, bytes) {

@@ -20,6 +20,7 @@ pub(super) enum Age {
 }
 
 /// A time, and the zxids that are known to lie around it.
+#[derive(Clone)]
 pub(super) struct Cutoff {
     pub(super) time_ms: i64,
     now_ms: i64,

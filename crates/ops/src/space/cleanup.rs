@@ -1,31 +1,20 @@
-//! Deletes the old leaves that a search has found, while other clients keep working.
-//!
-//! Each batch is read again just before it is deleted by version. The protocol has no delete that
-//! is conditional on a zxid, so within that one round trip two changes go unnoticed: a child that
-//! comes and goes, and a znode that is deleted and created again.
+//! Plans the deletion of the old leaves or subtrees that a search has found, and applies the plan.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::time::Duration;
 
 use command::{CommandError, CommandResult, Suggestion};
 use formats::escape::escape_field;
-use futures_util::future::join_all;
-use inspect::applications::Applications;
-use rookeeper_client::{Client, Delete, DeleteError, ErrorCode, MultiError, Zxid};
+use rookeeper_client::Client;
 use serde::Serialize;
-use tokio::time::{Instant, sleep_until};
 
-use super::age::last_change;
+use super::deletion::{CleanupOutcome, Deletion};
 use super::filter::Filter;
-use super::groups::{Group, group};
-use super::matches::Matches;
+use super::groups::{self, Group};
+use super::matches::{Facts, Matches};
 use super::owners::{find_nested, find_owners};
-use super::search::{Found, find, is_reserved};
+use super::search::{Found, Search, Slices, find, is_reserved};
 use super::walk::{SAMPLES_MAX, Unreadable, WalkProgress};
-use crate::Progress;
 use crate::error::PathContext;
-use crate::subtree::batch_length;
 use crate::undo::Chroot;
 
 /// The deletes per second, unless the user chooses another rate.
@@ -38,12 +27,6 @@ pub const CLEANUP_WARNINGS: [&str; 3] = [
     "the parent of an idle kazoo lock: that Lock does not create it again, and fails with NoNode",
 ];
 
-/// The most deletes in one multi. The writes of other clients wait behind it.
-const BATCH_MAX: usize = 250;
-
-/// A low rate is spread over this many batches per second.
-const BATCHES_PER_SECOND: usize = 10;
-
 /// The counts of a plan. The JSON keys are those of `rookeeper find --delete --json`.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct CleanupSummary {
@@ -55,7 +38,9 @@ pub struct CleanupSummary {
     pub scanned: u64,
     /// The number of znodes to delete.
     pub planned: usize,
-    /// How many of them have data.
+    /// The number of whole subtrees that they form; 0 if the plan takes only leaves.
+    pub subtrees: usize,
+    /// How many of the znodes have data.
     pub with_data: u64,
     /// Their estimated memory.
     pub memory_bytes: u64,
@@ -67,11 +52,17 @@ pub struct CleanupSummary {
     pub omitted_groups: usize,
     /// The known applications that own some of them.
     pub applications: Vec<Owned>,
-    /// Matches that stay because they are ephemeral.
+    /// Matches that stay because they are ephemeral, or have an ephemeral descendant.
     pub kept_ephemeral: u64,
     /// Matches that stay because they have children.
     pub kept_with_children: u64,
-    /// Znodes that stay because their age is in doubt.
+    /// Subtrees that stay because they have data.
+    pub kept_with_data: u64,
+    /// Subtrees that stay because one multi cannot delete them.
+    pub kept_too_large: u64,
+    /// The path of the first of those.
+    pub first_too_large: Option<String>,
+    /// Matches that stay because their age is in doubt.
     pub kept_in_doubt: u64,
     /// What the search could not see.
     pub unreadable: Unreadable,
@@ -88,32 +79,89 @@ pub struct Owned {
     pub example: String,
 }
 
-/// What applying a plan has done so far.
-#[derive(Clone, Debug, Default, Serialize)]
-pub struct CleanupOutcome {
-    /// The number of deleted znodes.
-    pub deleted: u64,
-    /// The znodes that were skipped, because another client has changed or deleted them.
-    pub changed: u64,
-    /// The znodes that this session may not delete.
-    pub denied: u64,
-    /// The path of the first of those.
-    pub first_denied: Option<String>,
-}
+impl CleanupSummary {
+    /// Counts each match of a slice, as planned or as kept.
+    fn count(&mut self, matches: &Matches) {
+        for (index, facts) in below_root(matches) {
+            if is_planned(&facts) {
+                self.planned += facts.znodes as usize;
+                self.subtrees += usize::from(facts.is_subtree);
+                self.with_data += u64::from(facts.has_data);
+                self.memory_bytes += u64::from(facts.memory_bytes);
+            } else if facts.is_ephemeral {
+                self.kept_ephemeral += 1;
+            } else if facts.has_children {
+                self.kept_with_children += 1;
+            } else if facts.has_data {
+                self.kept_with_data += 1;
+            } else {
+                self.kept_too_large += 1;
+                self.first_too_large.get_or_insert_with(|| matches.path(index));
+            }
+        }
+    }
 
-impl CleanupOutcome {
-    fn record_denied(&mut self, path: &str) {
-        self.denied += 1;
-        self.first_denied.get_or_insert_with(|| path.to_owned());
+    /// Adds the samples and the groups of the `planned` matches of a slice.
+    fn describe(&mut self, matches: &Matches, planned: &[u32]) {
+        self.samples.extend(spread(planned).map(|index| matches.path(*index)));
+
+        let (found, omitted) = groups::group(matches, planned);
+        self.omitted_groups += omitted + groups::merge(&mut self.groups, found);
+    }
+
+    fn count_owned(&mut self, path: &str, owners: impl IntoIterator<Item = &'static str>) {
+        for name in owners {
+            match self.applications.binary_search_by_key(&name, |owned| owned.name) {
+                Ok(at) => self.applications[at].count += 1,
+                Err(at) => {
+                    self.applications.insert(at, Owned { name, count: 1, example: path.into() });
+                }
+            }
+        }
+    }
+
+    /// Fails if the search could not see everything, or the plan leaves out a subtree that matches.
+    pub fn check_complete(&self) -> CommandResult {
+        let Some(path) = &self.first_too_large else { return self.unreadable.check() };
+
+        let error = CommandError::new(format!(
+            "skipped {} subtrees that are too large for one atomic request, such as {}; clean up \
+             inside them first",
+            self.kept_too_large,
+            escape_field(path)
+        ));
+        Err(match self.unreadable.check() {
+            Ok(()) => error,
+            Err(unreadable) => error.with_line(&unreadable.text),
+        })
     }
 }
 
-/// A znode of a batch.
-struct Target {
-    path: String,
-    last_change: Zxid,
-    /// Its version at the last check.
-    version: i32,
+/// The matches without the root. Applications expect their directory, even when it is empty.
+fn below_root(matches: &Matches) -> impl Iterator<Item = (u32, Facts)> {
+    (0..).zip(&matches.nodes).skip(1).filter_map(|(index, node)| Some((index, node.facts?)))
+}
+
+fn is_planned(facts: &Facts) -> bool {
+    !(facts.is_ephemeral || facts.has_children || facts.is_used_subtree() || facts.is_too_large)
+}
+
+/// The matches to delete, in the order of the walk.
+fn select_planned(matches: &Matches) -> Vec<u32> {
+    below_root(matches).filter(|(_, facts)| is_planned(facts)).map(|(index, _)| index).collect()
+}
+
+/// The matches to delete, oldest first. Later znodes prove the age of earlier ones, so in this order
+/// an interrupted cleanup leaves the proof for the next one.
+fn order_by_age(matches: &Matches) -> Vec<u32> {
+    let mut order = select_planned(matches);
+    order.sort_unstable_by_key(|index| (matches.facts(*index).last_change, *index));
+    order
+}
+
+/// Up to [`SAMPLES_MAX`] items, evenly spread.
+fn spread<T>(all: &[T]) -> impl Iterator<Item = &T> {
+    all.iter().step_by(all.len().div_ceil(SAMPLES_MAX).max(1))
 }
 
 /// A plan to delete znodes.
@@ -122,10 +170,9 @@ pub struct Cleanup {
     pub summary: CleanupSummary,
     /// True if the znodes of known applications may be deleted too.
     pub is_forced: bool,
-    matches: Matches,
-    /// The matches to delete, oldest first. Later znodes prove the age of earlier ones, so in this
-    /// order an interrupted cleanup leaves the proof for the next one.
-    order: Vec<u32>,
+    search: Search,
+    /// `None` if there are too many to keep. Another walk then finds them again.
+    matches: Option<Matches>,
 }
 
 impl Cleanup {
@@ -152,53 +199,44 @@ impl Cleanup {
         progress: WalkProgress<'_>,
     ) -> CommandResult<Cleanup> {
         Cleanup::check(&client.chroot(), root, filter)?;
-        let Found { matches, mut applications, cutoff_ms, scanned, in_doubt, unreadable } =
+        let Found { search, matches, mut applications, scanned, unreadable } =
             find(client, root, filter, progress).await?;
         let mut summary = CleanupSummary {
             path: root.to_owned(),
-            cutoff_ms: cutoff_ms.expect("a cleanup has a minimum age"),
+            cutoff_ms: search.cutoff_ms().expect("a cleanup has a minimum age"),
             scanned,
-            kept_in_doubt: in_doubt,
             unreadable,
             ..CleanupSummary::default()
         };
 
-        // The first node is the root. Applications expect their directory, even when it is empty.
-        let mut order = Vec::new();
-        for (index, node) in (0..).zip(&matches.nodes).skip(1) {
-            let Some(facts) = node.facts else { continue };
-            if facts.is_ephemeral {
-                summary.kept_ephemeral += 1;
-            } else if facts.has_children {
-                summary.kept_with_children += 1;
-            } else {
-                summary.with_data += u64::from(facts.has_data);
-                summary.memory_bytes += u64::from(facts.memory_bytes);
-                order.push(index);
-            }
-        }
-
-        let samples = order.iter().step_by(order.len().div_ceil(SAMPLES_MAX).max(1));
-        summary.samples = samples.map(|it| matches.path(*it)).collect();
-        summary.planned = order.len();
-        (summary.groups, summary.omitted_groups) = group(&matches, &order);
-
         let chroot = Chroot::of(&client.chroot());
         find_owners(top, &chroot.to_server(root), &mut applications).await?;
-        if let Some(too_deep) = filter.depth.below {
+
+        let is_whole = matches.is_some();
+        let mut kept = None;
+        let mut slices = Slices::open(client, &search, matches, Some(progress)).await?;
+        while let Some(matches) = slices.next().await? {
+            let planned = select_planned(&matches);
+            summary.count(&matches);
+            summary.describe(&matches, &planned);
+
             // The walk has not read the children of its last level, where a marker may be.
-            let mut levels = (2..).zip(matches.levels_above(&order));
-            let last = levels.find(|(next, _)| *next == too_deep).unwrap_or_default().1;
-            let paths = last.iter().map(|it| chroot.to_server(&matches.path(*it)));
-            find_nested(top, paths, &mut applications).await?;
-        }
-        if !applications.is_empty() {
-            let paths = order.iter().map(|it| matches.path(*it));
-            summary.applications = count_owned(paths, &chroot, &applications);
+            let mut levels = (2..).zip(matches.levels_above(&planned));
+            if let Some((_, last)) = levels.find(|(next, _)| Some(*next) == filter.depth.below) {
+                let paths = last.iter().map(|it| chroot.to_server(&matches.path(*it)));
+                find_nested(top, paths, &mut applications).await?;
+            }
+
+            for index in planned.into_iter().filter(|_| !applications.is_empty()) {
+                let path = matches.path(index);
+                summary.count_owned(&path, applications.in_subtree(&chroot.to_server(&path)));
+            }
+            kept = Some(matches).filter(|_| is_whole);
         }
 
-        order.sort_unstable_by_key(|it| (matches.last_change(*it), *it));
-        Ok(Cleanup { summary, is_forced: false, matches, order })
+        summary.kept_in_doubt = slices.in_doubt;
+        summary.samples = spread(&summary.samples).cloned().collect();
+        Ok(Cleanup { summary, is_forced: false, search, matches: kept })
     }
 
     /// Refuses a plan that has znodes of a known application, unless it is forced.
@@ -241,125 +279,22 @@ impl Cleanup {
     ) -> CommandResult {
         self.check_owners()?;
 
-        let batch_max = (rate.get() as usize / BATCHES_PER_SECOND).clamp(1, BATCH_MAX);
-        let mut outcome = CleanupOutcome::default();
-        let mut progress = Progress::new("deleting", self.order.len());
-
-        let mut rest = &self.order[..];
-        let mut due = Instant::now();
-        while !rest.is_empty() {
-            let batch = self.next_batch(&rest[..batch_max.min(rest.len())]);
-            let length = batch.len();
-            rest = &rest[length..];
-
-            // Lost time is not made up for, because a slow server needs no burst.
-            sleep_until(due).await;
-            due = Instant::now() + Duration::from_secs(length as u64) / rate.get();
-
-            let deleted = self.delete_batch(client, batch, &mut outcome).await;
-            progress.advance(length, 0);
-            report(&outcome);
-            deleted?;
+        let CleanupSummary { path, planned, .. } = &self.summary;
+        let mut deletion = Deletion::new(client, path, *planned, rate, report);
+        if let Some(matches) = &self.matches {
+            deletion.delete(matches, &order_by_age(matches)).await?;
+        } else {
+            let mut slices = Slices::open(client, &self.search, None, None).await?;
+            while let Some(matches) = slices.next().await? {
+                deletion.delete(&matches, &order_by_age(&matches)).await?;
+            }
         }
 
-        let Some(path) = &outcome.first_denied else { return Ok(()) };
+        let CleanupOutcome { denied, first_denied, .. } = &deletion.outcome;
+        let Some(path) = first_denied else { return Ok(()) };
         Err(CommandError::new(format!(
-            "no permission to delete {} znodes, such as {}",
-            outcome.denied,
+            "no permission to delete {denied} znodes, such as {}",
             escape_field(path)
         )))
     }
-
-    /// Returns as many of the first `indexes` as fit in one request.
-    fn next_batch(&self, indexes: &[u32]) -> Vec<Target> {
-        let target = |index: &u32| Target {
-            path: self.matches.path(*index),
-            last_change: self.matches.last_change(*index),
-            version: 0,
-        };
-
-        let mut batch: Vec<Target> = indexes.iter().map(target).collect();
-        batch.truncate(batch_length(batch.iter().map(|it| it.path.as_str())));
-        batch
-    }
-
-    async fn delete_batch(
-        &self,
-        client: &Client,
-        batch: Vec<Target>,
-        outcome: &mut CleanupOutcome,
-    ) -> CommandResult {
-        let batch = self.keep_unchanged(client, batch, outcome).await?;
-        if batch.is_empty() {
-            return Ok(());
-        }
-
-        let deletes = batch.iter().map(|it| Delete::new(&it.path).version(it.version));
-        let multi = deletes.fold(client.multi(), |multi, delete| multi.delete(delete));
-        let deleted = multi.await;
-        if !matches!(deleted, Err(MultiError::Part { .. })) {
-            deleted.for_path(&self.summary.path)?;
-            outcome.deleted += batch.len() as u64;
-            return Ok(());
-        }
-
-        // One refused delete has failed the whole multi, so each now gets a request of its own.
-        let batch = self.keep_unchanged(client, batch, outcome).await?;
-        let deletes = batch.iter().map(|it| client.delete(&it.path).version(it.version));
-        let results = join_all(deletes.map(IntoFuture::into_future)).await;
-        for (target, result) in batch.iter().zip(results) {
-            match result {
-                Ok(()) => outcome.deleted += 1,
-                Err(DeleteError::NoNode | DeleteError::BadVersion | DeleteError::NotEmpty) => {
-                    outcome.changed += 1;
-                }
-                Err(DeleteError::NoAuth) => outcome.record_denied(&target.path),
-                failed => failed.for_path(&target.path)?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns the targets that are still as the search saw them, with their versions.
-    async fn keep_unchanged(
-        &self,
-        client: &Client,
-        batch: Vec<Target>,
-        outcome: &mut CleanupOutcome,
-    ) -> CommandResult<Vec<Target>> {
-        // A lagging follower would show a znode as idle that has long been in use again.
-        client.sync(&self.summary.path).await.for_path(&self.summary.path)?;
-        let stats = join_all(batch.iter().map(|it| client.exists(&it.path))).await;
-
-        let mut unchanged = Vec::with_capacity(batch.len());
-        for (target, stat) in batch.into_iter().zip(stats) {
-            match stat.for_path(&target.path) {
-                // A set, a child and a new znode at this path each raise the zxid.
-                Ok(Some(stat)) if last_change(&stat) == target.last_change => {
-                    unchanged.push(Target { version: stat.version, ..target });
-                }
-                Ok(_) => outcome.changed += 1,
-                Err(error) if error.code == Some(ErrorCode::NoAuth) => {
-                    outcome.record_denied(&target.path);
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(unchanged)
-    }
-}
-
-fn count_owned(
-    paths: impl Iterator<Item = String>,
-    chroot: &Chroot,
-    applications: &Applications,
-) -> Vec<Owned> {
-    let mut owned = BTreeMap::new();
-    for path in paths {
-        for name in applications.owners(&chroot.to_server(&path)) {
-            let first = || Owned { name, count: 0, example: path.clone() };
-            owned.entry(name).or_insert_with(first).count += 1;
-        }
-    }
-    owned.into_values().collect()
 }

@@ -2,6 +2,7 @@
 
 use rookeeper_client::Stat;
 
+use super::member::Member;
 use crate::subtree::{matches_glob, matches_pattern};
 
 const MINUTE_MS: i64 = 60_000;
@@ -117,6 +118,11 @@ pub struct Filter {
     pub children: Range,
     /// The type.
     pub kind: Option<ZnodeType>,
+    /// True to take each topmost znode that passes the tests of name and depth with its whole
+    /// subtree. The age then is that of the subtree's last change, and no other test applies.
+    pub takes_subtrees: bool,
+    /// Set if the search runs on the machine of the server that it is connected to.
+    pub member: Option<Member>,
     /// The search fails if the names of the matches take more memory than this.
     pub name_bytes_max: Option<usize>,
 }
@@ -124,8 +130,25 @@ pub struct Filter {
 impl Filter {
     /// Applies all tests but that of the age. Without a stat, only tests of the path can pass.
     pub(super) fn accepts(&self, name: &str, depth: i64, stat: Option<&Stat>) -> bool {
+        stat.map_or(!self.needs_stat(), |stat| self.accepts_stat(stat))
+            && self.accepts_place(name, depth)
+    }
+
+    /// The root of the subtree with which `path` is taken, in a search of `start`.
+    pub(super) fn find_subtree<'p>(&self, start: &str, path: &'p str) -> Option<&'p str> {
+        let mut end = start.trim_end_matches('/').len();
+        let names = path[end..].split('/').skip(1).filter(|name| !name.is_empty());
+        for (name, depth) in names.zip(1..) {
+            end += 1 + name.len();
+            if self.accepts_place(name, depth) {
+                return Some(&path[..end]);
+            }
+        }
+        None
+    }
+
+    fn accepts_place(&self, name: &str, depth: i64) -> bool {
         self.depth.contains(depth)
-            && stat.map_or(!self.needs_stat(), |stat| self.accepts_stat(stat))
             && self.pattern.as_ref().is_none_or(|it| matches_pattern(name, it))
             && self.name.as_ref().is_none_or(|it| matches_glob(name, it))
     }

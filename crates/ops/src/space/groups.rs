@@ -58,11 +58,31 @@ pub(super) fn group(matches: &Matches, planned: &[u32]) -> (Vec<Group>, usize) {
     let mut groups: Vec<&[u32]> = sorted.chunk_by(|a, b| first_of(a) == first_of(b)).collect();
     groups.sort_by_key(|it| it.len());
 
+    let omitted = omit_middle(&mut groups);
+    (groups.into_iter().map(|it| grouping.describe(it)).collect(), omitted)
+}
+
+/// Adds the groups of another slice of a plan. Returns the number of groups that this leaves out.
+pub(super) fn merge(groups: &mut Vec<Group>, more: Vec<Group>) -> usize {
+    let earlier = groups.len();
+    for group in more {
+        match groups[..earlier].iter_mut().find(|it| it.pattern == group.pattern) {
+            Some(same) => same.count += group.count,
+            None => groups.push(group),
+        }
+    }
+
+    groups.sort_by_key(|it| it.count);
+    omit_middle(groups)
+}
+
+/// Keeps the rarest and the largest of sorted groups, and returns the number of the others.
+fn omit_middle<T>(groups: &mut Vec<T>) -> usize {
     let omitted = groups.len().saturating_sub(RAREST_MAX + LARGEST_MAX);
     if omitted > 0 {
         groups.drain(RAREST_MAX..RAREST_MAX + omitted);
     }
-    (groups.into_iter().map(|it| grouping.describe(it)).collect(), omitted)
+    omitted
 }
 
 impl Grouping<'_> {

@@ -14,17 +14,45 @@ pub(super) struct Node {
     pub(super) facts: Option<Facts>,
 }
 
-/// What is kept of a match's stat.
+/// What is kept of a match's stat, or of all stats in its subtree.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Facts {
     pub(super) last_change: Zxid,
     pub(super) memory_bytes: u32,
+    pub(super) znodes: u32,
     /// True if its own time has failed the test for being young, so that its zxid decides.
     pub(super) looks_too_old: bool,
     pub(super) is_ephemeral: bool,
     pub(super) has_children: bool,
     pub(super) has_data: bool,
+    /// True if the match is taken with its descendants.
+    pub(super) is_subtree: bool,
+    /// True if one multi cannot delete the subtree.
+    pub(super) is_too_large: bool,
 }
+
+impl Facts {
+    /// The facts of a subtree with one more znode.
+    pub(super) fn with_descendant(self, znode: &Facts) -> Facts {
+        Facts {
+            last_change: self.last_change.max(znode.last_change),
+            memory_bytes: self.memory_bytes.saturating_add(znode.memory_bytes),
+            znodes: self.znodes.saturating_add(znode.znodes),
+            looks_too_old: self.looks_too_old && znode.looks_too_old,
+            is_ephemeral: self.is_ephemeral || znode.is_ephemeral,
+            has_data: self.has_data || znode.has_data,
+            ..self
+        }
+    }
+
+    /// True for a subtree that has an ephemeral znode or data, and so is no match.
+    pub(super) fn is_used_subtree(&self) -> bool {
+        self.is_subtree && (self.is_ephemeral || self.has_data)
+    }
+}
+
+/// The memory of a match in a plan, without its name.
+const PLANNED_MATCH_BYTES: usize = size_of::<Node>() + 48;
 
 pub(super) struct Matches {
     /// The root of the search comes first.
@@ -80,9 +108,13 @@ impl Matches {
         Ok(())
     }
 
-    /// The zxid of a match's last change.
-    pub(super) fn last_change(&self, index: u32) -> Zxid {
-        self.node(index).facts.expect("the index is that of a match").last_change
+    pub(super) fn facts(&self, index: u32) -> Facts {
+        self.node(index).facts.expect("the index is that of a match")
+    }
+
+    /// The memory that a plan of these matches takes at its peak.
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.names.len() + self.nodes.len() * PLANNED_MATCH_BYTES
     }
 
     pub(super) fn node(&self, index: u32) -> &Node {
@@ -143,7 +175,7 @@ impl Matches {
             unlisted.extend(children.iter().rev());
         }
 
-        listed.retain(|it| self.node(*it).facts.is_some());
+        listed.retain(|it| self.node(*it).facts.is_some_and(|it| !it.is_used_subtree()));
         listed
     }
 }

@@ -6,12 +6,13 @@ use command::{CommandError, CommandResult};
 use formats::escape::escape_field;
 use inspect::applications::{Applications, Recognizer};
 use inspect::usage::{Totals, Usage, ZnodeSize};
-use rookeeper_client::{Client, ErrorCode, ReadError, Stat};
+use rookeeper_client::{Client, ErrorCode, ReadError, Stat, Zxid};
 use serde::Serialize;
 
+use super::member::{Member, NameBatch, StoredNames};
 use super::owners::find_owners;
 use crate::Progress;
-use crate::error::PathContext;
+use crate::error::{PathContext, is_refused_list};
 use crate::subtree::{SubtreeStream, check_exists};
 use crate::undo::Chroot;
 
@@ -35,7 +36,8 @@ pub struct Unreadable {
 }
 
 impl Unreadable {
-    fn record(&mut self, path: &str) {
+    /// Adds one.
+    pub fn record(&mut self, path: &str) {
         self.count += 1;
         if self.samples.len() < SAMPLES_MAX {
             self.samples.push(path.to_owned());
@@ -66,60 +68,79 @@ enum Entry {
     Znode(Stat, usize),
     /// A directory that is not listed yet, because it is wide.
     Wide,
+    /// A directory whose names must come from the files, with the number of its children.
+    Stored(Stat, usize),
     Unreadable,
     /// It was deleted after its parent was listed.
     Gone,
+    /// The root of a stream over stored names, which the walk has returned already, or a stored
+    /// name that is outdated.
+    Skipped,
 }
 
 /// Decides whether a walk lists a directory.
-type Descends = Arc<dyn Fn(&str, &Stat) -> bool + Send + Sync>;
+type Descends = Box<dyn Fn(&str, &Stat) -> bool + Send + Sync>;
+
+/// What all reads of a walk share.
+struct Rules {
+    descends: Descends,
+    member: Option<Member>,
+}
+
+/// A part of a walk that must end before the walk goes on.
+enum Level {
+    Stream(SubtreeStream<Entry>),
+    Stored(StoredNames),
+}
 
 /// The znodes of a subtree. Only paths that start with a directory's come between it and its
 /// descendants.
 pub(super) struct StatWalk<'a> {
     client: Client,
-    descends: Descends,
-    /// The stream of the root, and one for each wide directory that the walk is in.
-    streams: Vec<SubtreeStream<Entry>>,
+    rules: Arc<Rules>,
+    /// The stream of the root, and a level or two for each wide directory that the walk is in.
+    levels: Vec<Level>,
     bar: Progress,
-    progress: WalkProgress<'a>,
+    progress: Option<WalkProgress<'a>>,
     pub(super) read: u64,
     known: u64,
     pub(super) unreadable: Unreadable,
 }
 
 impl<'a> StatWalk<'a> {
-    /// Starts a walk that lists the directories for which `descends` holds.
+    /// Starts a walk that lists the directories for which `descends` holds. Without `progress`, it
+    /// draws no bar either.
     pub(super) async fn open(
         client: &Client,
         root: &str,
+        member: Option<&Member>,
         descends: impl Fn(&str, &Stat) -> bool + Send + Sync + 'static,
-        progress: WalkProgress<'a>,
+        progress: Option<WalkProgress<'a>>,
     ) -> CommandResult<StatWalk<'a>> {
         check_exists(client, root).await?;
 
         let mut walk = StatWalk {
             client: client.clone(),
-            descends: Arc::new(descends),
-            streams: Vec::new(),
-            bar: Progress::new("reading", 1),
+            rules: Arc::new(Rules { descends: Box::new(descends), member: member.cloned() }),
+            levels: Vec::new(),
+            bar: if progress.is_some() { Progress::new("reading", 1) } else { Progress::hidden() },
             progress,
             read: 0,
             known: 1,
             unreadable: Unreadable::default(),
         };
-        walk.enter(root);
+        walk.enter(root, None);
         Ok(walk)
     }
 
-    fn enter(&mut self, root: &str) {
-        let descends = self.descends.clone();
+    /// Starts a stream over the subtree at `root`, or only over its children in `stored`.
+    fn enter(&mut self, root: &str, stored: Option<NameBatch>) {
         let root_bytes = root.len();
+        let reader = Arc::new(Reader { rules: self.rules.clone(), root_bytes, stored });
         let read = move |client: Client, path: String| {
-            let descends = descends.clone();
+            let reader = reader.clone();
             async move {
-                let read = read_entry(&client, &path, path.len() == root_bytes, descends).await;
-                read.or_else(|error| match error.code {
+                reader.read(&client, &path).await.or_else(|error| match error.code {
                     Some(ErrorCode::NoNode) => Ok((Entry::Gone, Vec::new())),
                     Some(ErrorCode::NoAuth) => Ok((Entry::Unreadable, Vec::new())),
                     _ => Err(error),
@@ -127,21 +148,27 @@ impl<'a> StatWalk<'a> {
             }
         };
 
-        self.streams.push(SubtreeStream::start(&self.client, root, |_| 0, read));
+        self.levels.push(Level::Stream(SubtreeStream::start(&self.client, root, |_| 0, read)));
     }
 
     /// Returns the next znode. One that this session may not read has no stat.
     pub(super) async fn next(&mut self) -> CommandResult<Option<(String, Option<Stat>)>> {
-        while let Some(stream) = self.streams.last_mut() {
-            match stream.next().await? {
-                None => drop(self.streams.pop()),
-                Some((path, Entry::Wide)) => self.enter(&path),
-                Some((_, Entry::Gone)) => self.count_read(0),
-                Some((path, Entry::Znode(stat, children))) => {
+        while let Some((path, entry)) = self.next_entry().await? {
+            match entry {
+                Entry::Skipped => {}
+                Entry::Wide => self.enter(&path, None),
+                Entry::Gone => self.count_read(0),
+                Entry::Znode(stat, children) => {
                     self.count_read(children);
                     return Ok(Some((path, Some(stat))));
                 }
-                Some((path, Entry::Unreadable)) => {
+                Entry::Stored(stat, children) => {
+                    let member = self.rules.member.as_ref().expect("only a member has files");
+                    self.levels.push(Level::Stored(member.read_names(&path)?));
+                    self.count_read(children);
+                    return Ok(Some((path, Some(stat))));
+                }
+                Entry::Unreadable => {
                     self.count_read(0);
                     self.unreadable.record(&path);
                     return Ok(Some((path, None)));
@@ -151,33 +178,97 @@ impl<'a> StatWalk<'a> {
         Ok(None)
     }
 
+    async fn next_entry(&mut self) -> CommandResult<Option<(String, Entry)>> {
+        while let Some(level) = self.levels.last_mut() {
+            match level {
+                Level::Stream(stream) => {
+                    if let Some(entry) = stream.next().await? {
+                        return Ok(Some(entry));
+                    }
+                }
+                Level::Stored(names) => {
+                    if let Some(batch) = names.next_batch().await? {
+                        let parent = names.parent.clone();
+                        self.enter(&parent, Some(batch));
+                        continue;
+                    }
+                }
+            }
+            self.levels.pop();
+        }
+        Ok(None)
+    }
+
     fn count_read(&mut self, children: usize) {
         self.read += 1;
         self.known += children as u64;
         self.bar.advance(1, children);
-        (self.progress)(self.read, self.known);
+        if let Some(progress) = &mut self.progress {
+            progress(self.read, self.known);
+        }
     }
 }
 
-/// Also returns the names of the children to read.
-async fn read_entry(
-    client: &Client,
-    path: &str,
-    is_stream_root: bool,
-    descends: Descends,
-) -> CommandResult<(Entry, Vec<String>)> {
-    let Some(stat) = client.exists(path).await.for_path(path)? else {
-        return Ok((Entry::Gone, Vec::new()));
-    };
-    if stat.num_children == 0 || !descends(path, &stat) {
-        return Ok((Entry::Znode(stat, 0), Vec::new()));
-    }
-    if stat.num_children > READ_AHEAD_CHILDREN_MAX && !is_stream_root {
-        return Ok((Entry::Wide, Vec::new()));
+/// Makes the requests of one stream.
+struct Reader {
+    rules: Arc<Rules>,
+    /// The length of the path of the stream's root.
+    root_bytes: usize,
+    /// The children of the root to read, if they come from the files.
+    stored: Option<NameBatch>,
+}
+
+impl Reader {
+    /// Also returns the names of the children to read.
+    async fn read(&self, client: &Client, path: &str) -> CommandResult<(Entry, Vec<String>)> {
+        let is_stream_root = path.len() == self.root_bytes;
+        if let Some(stored) = self.stored.as_ref().filter(|_| is_stream_root) {
+            return Ok((Entry::Skipped, stored.keys().cloned().collect()));
+        }
+
+        let stat = client.exists(path).await.for_path(path)?;
+        let entry = match (stat, self.find_stored(path)) {
+            // The files also have the names of deleted znodes, which the directory does not count.
+            (stat, Some(created)) if stat.is_none_or(|it| it.czxid != created) => Entry::Skipped,
+            (None, _) => Entry::Gone,
+            (Some(stat), _) if stat.num_children == 0 || !(self.rules.descends)(path, &stat) => {
+                Entry::Znode(stat, 0)
+            }
+            (Some(stat), _) if stat.num_children > READ_AHEAD_CHILDREN_MAX && !is_stream_root => {
+                Entry::Wide
+            }
+            (Some(stat), _) => return self.list(client, path, stat).await,
+        };
+        Ok((entry, Vec::new()))
     }
 
-    let children = client.children(path).await.for_path(path)?;
-    Ok((Entry::Znode(children.stat, children.names.len()), children.names))
+    /// The zxid with which the files have `path`, if its name comes from them.
+    fn find_stored(&self, path: &str) -> Option<Zxid> {
+        let stored = self.stored.as_ref()?;
+        let (parent, name) = wire::path::split(path)?;
+        stored.get(name).copied().filter(|_| parent.len() == self.root_bytes)
+    }
+
+    async fn list(
+        &self,
+        client: &Client,
+        path: &str,
+        stat: Stat,
+    ) -> CommandResult<(Entry, Vec<String>)> {
+        let member = self.rules.member.as_ref();
+        let count = stat.num_children.unsigned_abs() as usize;
+        let from_files = Ok((Entry::Stored(stat, count), Vec::new()));
+        if member.is_some_and(|member| !member.can_list(count)) {
+            return from_files;
+        }
+
+        match client.children(path).await.for_path(path) {
+            // Few children can have long names.
+            Err(error) if member.is_some() && is_refused_list(error.code) => from_files,
+            Err(error) => Err(error),
+            Ok(list) => Ok((Entry::Znode(list.stat, list.names.len()), list.names)),
+        }
+    }
 }
 
 /// The result of [`measure`].
@@ -210,6 +301,7 @@ impl Measured {
 pub async fn measure(
     client: &Client,
     root: &str,
+    member: Option<&Member>,
     progress: WalkProgress<'_>,
     each: impl FnMut(Usage),
 ) -> CommandResult<Measured> {
@@ -217,7 +309,7 @@ pub async fn measure(
     let mut recognizer = Recognizer::default();
     let mut totals = Totals::new(each);
 
-    let mut walk = StatWalk::open(client, root, |_, _| true, progress).await?;
+    let mut walk = StatWalk::open(client, root, member, |_, _| true, Some(progress)).await?;
     while let Some((path, stat)) = walk.next().await? {
         recognizer.observe(&chroot.to_server(&path));
         totals.add(&path, stat.as_ref().map(ZnodeSize::from_stat));

@@ -29,6 +29,7 @@ pub use read::{Skipped, SubtreeReader, read_parent, read_subtree, ttl_notice};
 pub use recorded::copy_recorded;
 pub use stream::{SubtreeStream, stream_data};
 pub use walk::{DELETE_BATCH, Subtree, error_of, for_each};
+pub(crate) use walk::{MULTI_BYTES_MAX, WRITE_OVERHEAD_BYTES};
 pub use write::{WriteSummary, write_subtree};
 pub use znode::NodeCopy;
 pub use znodes::Znodes;

@@ -210,18 +210,28 @@ impl<T> Walk<T> {
     }
 }
 
-/// Streams the data of all znodes. That of one which is deleted meanwhile is empty, and one that
-/// may not be read is an error.
-pub async fn stream_data(client: &Client, root: &str) -> CommandResult<SubtreeStream<Vec<u8>>> {
+/// Streams the data of all znodes. That of one which is deleted meanwhile is empty, and that of one
+/// which may not be read is `None`.
+pub async fn stream_data(
+    client: &Client,
+    root: &str,
+) -> CommandResult<SubtreeStream<Option<Vec<u8>>>> {
     let read = |client: Client, path: String| async move {
         let node = match client.get(&path).await {
-            Err(ReadError::NoNode) => return Ok((Vec::new(), Vec::new())),
+            Err(ReadError::NoNode) => return Ok((Some(Vec::new()), Vec::new())),
+            Err(ReadError::NoAuth) => return Ok((None, Vec::new())),
             node => node.for_path(&path)?,
         };
         match node.stat.num_children {
-            0 => Ok((node.data, Vec::new())),
-            _ => Ok((node.data, child_names(&client, &path).await.for_path(&path)?)),
+            0 => Ok((Some(node.data), Vec::new())),
+            _ => Ok((Some(node.data), child_names(&client, &path).await.for_path(&path)?)),
         }
     };
-    SubtreeStream::open(client, root, Vec::len, read).await
+    SubtreeStream::open(
+        client,
+        root,
+        |data: &Option<Vec<u8>>| data.as_ref().map_or(0, Vec::len),
+        read,
+    )
+    .await
 }

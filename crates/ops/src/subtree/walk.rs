@@ -1,6 +1,6 @@
 //! Subtree traversal and bulk operations, with pipelined requests.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::future::Future;
 
 use command::{CommandError, CommandResult};
@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 
 use crate::Progress;
 use crate::error::{PathContext, is_connection_error};
+use crate::space::Unreadable;
 
 /// The maximum number of requests in flight.
 pub(super) const IN_FLIGHT_MAX: usize = 64;
@@ -24,10 +25,10 @@ pub(super) const TASK_ITEMS: usize = 1024;
 pub const DELETE_BATCH: usize = 1000;
 
 /// A multi stays below this size, well within the 1 MiB that servers accept by default.
-const MULTI_BYTES_MAX: usize = 512 << 10;
+pub(crate) const MULTI_BYTES_MAX: usize = 512 << 10;
 
 /// The bytes that a write takes in a multi besides its path, with room for a chroot.
-const WRITE_OVERHEAD_BYTES: usize = 128;
+pub(crate) const WRITE_OVERHEAD_BYTES: usize = 128;
 
 /// Returns how many of the first `paths` fit in a multi of writes without data; at least one.
 pub(crate) fn batch_length<'p>(paths: impl Iterator<Item = &'p str>) -> usize {
@@ -160,6 +161,16 @@ impl Subtree {
         }
 
         Ok(Subtree { root: root.to_owned(), children })
+    }
+
+    /// Makes the znodes that this session may not list appear childless, and returns them.
+    pub fn skip_unreadable(&mut self) -> Unreadable {
+        let denied = self.children.extract_if(|_, list| matches!(list, Err(ReadError::NoAuth)));
+        let paths: BTreeSet<String> = denied.map(|(path, _)| path).collect();
+
+        let mut unreadable = Unreadable::default();
+        paths.iter().for_each(|path| unreadable.record(path));
+        unreadable
     }
 
     /// Returns the sorted paths of a znode's children.

@@ -1,4 +1,4 @@
-//! The warning and the metric for a child list that a Java client may soon be unable to read.
+//! The warnings about a child list that a Java client may soon be unable to read, or that is refused.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
@@ -45,6 +45,25 @@ impl ListMonitor for LargeListLog {
             bytes,
             skipped = limiter.take_skipped(),
             "large child list; Java clients fail at 1 MiB unless they raise jute.maxbuffer"
+        );
+    }
+
+    fn on_refused_list(&self, session: SessionId, path: &str, bytes_max: usize) {
+        let Some(context) = self.context.upgrade() else { return };
+        let limiter = &context.services.refused_lists;
+        if !limiter.should_log(context.driver.clock.mono_ms(), INTERVAL_MS) {
+            return;
+        }
+
+        let path = shorten_path(path.as_bytes());
+        tracing::warn!(
+            peer = %self.peer,
+            %session,
+            path = &*path,
+            bytes_max,
+            skipped = limiter.take_skipped(),
+            "refused a list that is too long for the memory limit; `rookeeper du` and `rookeeper \
+             find` with --config can do without it"
         );
     }
 }

@@ -202,6 +202,7 @@ pub(super) fn connection_context(
         busiest,
         auth_failed: 0.into(),
         large_lists: IntervalLimiter::default(),
+        refused_lists: IntervalLimiter::default(),
     });
 
     ConnectionContext {

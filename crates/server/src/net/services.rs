@@ -20,4 +20,5 @@ pub(crate) struct Services {
     pub(crate) auth_failed: AtomicU64,
     /// Limits the warnings about large child lists.
     pub(crate) large_lists: IntervalLimiter,
+    pub(crate) refused_lists: IntervalLimiter,
 }

@@ -1,5 +1,6 @@
 //! `rookeeper history`: its arguments and sources.
 
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use command::{CommandError, CommandResult};
@@ -10,7 +11,7 @@ use storage::DirectoryOptions;
 
 use crate::common::admin_port::admin_port;
 use crate::common::connection::ConnectionOptions;
-use crate::data::history::SourceOptions;
+use crate::data::history::{Opened, SourceOptions};
 
 /// Show who changed a znode or a subtree, and what it held at an earlier moment.
 ///
@@ -43,7 +44,7 @@ impl Arguments {
     pub(crate) fn run(&self) -> CommandResult<ExitCode> {
         let Arguments { question, clients_from, source, connection } = self;
         let mut undo_options = source.words();
-        let (source, own) = source.open(connection)?;
+        let Opened { source, own, other_members } = source.open(connection)?;
 
         let (servers, chroot) = split_chroot(&connection.server);
         let has_chroot = !matches!(chroot, "" | "/");
@@ -55,8 +56,9 @@ impl Arguments {
 
         let others: Result<Vec<_>> =
             clients_from.iter().map(|it| open_member(it, connection)).collect();
-        let others =
+        let mut others =
             others.map_err(|it| CommandError::usage(format!("invalid --clients-from: {it}")))?;
+        others.extend(other_members.into_iter().map(open_data_dir));
 
         if has_chroot {
             command::eprint_line(
@@ -72,10 +74,14 @@ fn open_member(place: &str, connection: &ConnectionOptions) -> Result<Source> {
     if place.contains("://") {
         return admin_port(&place.parse()?, connection).map(Source::Server);
     }
-    let dirs =
-        DirectoryOptions { data_dir: place.into(), data_log_dir: place.into(), autocreate: false };
-    if !dirs.data_dir.join("version-2").is_dir() {
+    if !Path::new(place).join("version-2").is_dir() {
         return Err(format!("{place} is neither a URL nor a dataDir"));
     }
-    Ok(Source::Directory(Directory { dirs, is_member: None, is_log_dir_named: false, sync: None }))
+    Ok(open_data_dir(place.into()))
+}
+
+/// A source that serves only for its record of clients.
+fn open_data_dir(data_dir: PathBuf) -> Source {
+    let dirs = DirectoryOptions { data_log_dir: data_dir.clone(), data_dir, autocreate: false };
+    Source::Directory(Directory { dirs, is_member: None, is_log_dir_named: false, sync: None })
 }

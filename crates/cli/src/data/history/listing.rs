@@ -64,7 +64,8 @@ pub(super) fn print(
 
     if lacks_member {
         eprint_line(
-            "note: a member knows only its own clients; add the others with --clients-from",
+            "note: a member knows only its own clients; for an unknown one, run this on each other \
+             member, or add them with --clients-from",
         );
     }
     if !is_json {

@@ -13,8 +13,8 @@ use ops::subtree::Counters;
 use crate::common::session::parse_path;
 
 pub(super) use arguments::Arguments;
-pub(crate) use source::SourceOptions;
 pub use source::sync_server;
+pub(crate) use source::{Opened, SourceOptions};
 
 // A doc comment would replace the help of the subcommand.
 #[derive(clap::Args)]

@@ -9,9 +9,7 @@ use inspect::history::{Directory, Source, SyncServer};
 
 use crate::common::admin_port::admin_port;
 use crate::common::connection::ConnectionOptions;
-use crate::common::local::{
-    DevelopmentServer, connect_to_member, find_development_server, is_listening,
-};
+use crate::common::local::{connect_to_member, find_development_server, is_listening};
 use crate::common::server_config::Location;
 
 // A doc comment would replace the help of the subcommand.
@@ -38,18 +36,31 @@ pub(crate) struct SourceOptions {
     _full_speed: bool,
 }
 
-/// A source, and the connection to the server that has its files, if that is known.
-pub(crate) type Opened = (Source, Option<ConnectionOptions>);
+/// A source, and what is known of its server.
+pub(crate) struct Opened {
+    pub(crate) source: Source,
+    /// The connection to the server that has its files.
+    pub(crate) own: Option<ConnectionOptions>,
+    /// Under `rookeeper ensemble`, the `dataDir` of each other member.
+    pub(crate) other_members: Vec<PathBuf>,
+}
+
+impl From<Source> for Opened {
+    fn from(source: Source) -> Opened {
+        Opened { source, own: None, other_members: Vec::new() }
+    }
+}
 
 impl SourceOptions {
     pub(crate) fn open(&self, connection: &ConnectionOptions) -> CommandResult<Opened> {
         let (config, dirs) = self.location.resolve().map_err(CommandError::new)?;
+        let mut other_members = Vec::new();
         let (dirs, is_member, own) = match (&self.url, &self.archive, dirs) {
             (Some(url), ..) => {
                 let server = admin_port(url, connection).map_err(CommandError::new)?;
-                return Ok((Source::Server(server), None));
+                return Ok(Source::Server(server).into());
             }
-            (_, Some(archive), _) => return Ok((Source::Archive(archive.clone()), None)),
+            (_, Some(archive), _) => return Ok(Source::Archive(archive.clone()).into()),
             (.., Some(dirs)) => {
                 let own = config.as_ref().map(|it| connect_to_member(it, connection));
                 (dirs, config.map(|it| it.ensemble.is_some()), own)
@@ -60,15 +71,17 @@ impl SourceOptions {
                      --data-dir, --archive or --url",
                     connection.server
                 );
-                let DevelopmentServer { dirs, is_member, connection } =
+                let server =
                     find_development_server(connection)?.ok_or(CommandError::usage(missing))?;
-                (dirs, Some(is_member), Some(connection))
+                other_members = server.find_other_members();
+                (server.dirs, Some(server.is_member), Some(server.connection))
             }
         };
 
         let is_log_dir_named = own.is_some() || self.location.names_log_dir();
         let sync = (!self.no_sync).then(|| sync_server(own.clone(), connection.clone()));
-        Ok((Source::Directory(Directory { dirs, is_member, is_log_dir_named, sync }), own))
+        let source = Source::Directory(Directory { dirs, is_member, is_log_dir_named, sync });
+        Ok(Opened { source, own, other_members })
     }
 
     /// The words that name this source to another command. None for a development server.

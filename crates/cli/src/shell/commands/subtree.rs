@@ -7,7 +7,7 @@ use command::{CommandError, CommandResult, eprint_if_terminal};
 use formats::escape::{escape_field, escape_lines};
 use inspect::usage::Usage;
 use ops::check_path;
-use ops::space::{Measured, measure};
+use ops::space::{Measured, Unreadable, measure};
 use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
 use serde_json::json;
 
@@ -57,23 +57,36 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     }
 }
 
-/// Visits the path and the data of each znode in a subtree.
-fn visit_data(shell: &Shell, root: &str, mut visit: impl FnMut(&str, &[u8])) -> CommandResult {
+/// Visits the path and the data of each znode in a subtree, and returns those that it cannot read.
+fn visit_data(
+    shell: &Shell,
+    root: &str,
+    mut visit: impl FnMut(&str, &[u8]),
+) -> CommandResult<Unreadable> {
     let root = check_path(root)?;
     let client = shell.client()?;
     shell.wait(async {
+        let mut unreadable = Unreadable::default();
         let mut stream = stream_data(&client, root).await?;
         while let Some((path, data)) = stream.next().await? {
-            visit(&path, &data);
+            match data {
+                Some(data) => visit(&path, &data),
+                None => unreadable.record(&path),
+            }
         }
-        Ok(())
+        Ok(unreadable)
     })?
 }
 
-/// Prints the paths in a subtree, including its root, that pass the filter.
-pub(super) fn list(shell: &Shell, path: &str, is_wanted: impl Fn(&str) -> bool) -> CommandResult {
+/// Prints the paths in a subtree, including its root, that pass the filter. Like Apache's shell, it
+/// stops at a znode that could not be listed.
+pub(super) fn list(
+    shell: &Shell,
+    subtree: &Subtree,
+    is_wanted: impl Fn(&str) -> bool,
+) -> CommandResult {
     let mut found = Vec::new();
-    let listed = load(shell, path)?.visit(|path| {
+    let listed = subtree.visit(|path| {
         if is_wanted(path) {
             found.push((path.to_owned(), json!(path)));
         }
@@ -94,14 +107,18 @@ fn ancestors(path: &str) -> impl Iterator<Item = &str> {
 
 fn find(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let pattern = args.word(2);
-    list(shell, args.word(1), |path| matches_pattern(name(path), pattern))
+    let mut subtree = load(shell, args.word(1))?;
+    let unreadable = subtree.skip_unreadable();
+
+    list(shell, &subtree, |path| matches_pattern(name(path), pattern))?;
+    unreadable.check()
 }
 
 fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let folded = |text: &str| if args.has("i") { text.to_lowercase() } else { text.to_owned() };
     let wanted = folded(args.word(2));
     let mut found = Vec::new();
-    visit_data(shell, args.word(1), |path, data| {
+    let unreadable = visit_data(shell, args.word(1), |path, data| {
         let text = String::from_utf8_lossy(data);
         let lines = text.lines().filter(|line| folded(line).contains(&wanted));
         found.extend(lines.map(|line| (path.to_owned(), line.to_owned())));
@@ -113,7 +130,7 @@ fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         let row = format!("{}: {}", escape_field(&path), escape_lines(&line));
         (row, json!({ "path": path, "line": line }))
     })));
-    Ok(())
+    unreadable.check()
 }
 
 fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
@@ -125,7 +142,7 @@ fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let mut sums = Vec::new();
     let keep_child = |usage: Usage| sums.extend((usage.depth == 1).then(|| row(usage)));
     let Measured { total, unreadable, .. } =
-        shell.wait(measure(&client, root, &mut |_, _| {}, keep_child))??;
+        shell.wait(measure(&client, root, None, &mut |_, _| {}, keep_child))??;
     sums.push(row(total));
     sums.sort_unstable();
 

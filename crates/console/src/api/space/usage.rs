@@ -39,7 +39,7 @@ impl Api {
         self.space.jobs.start(tab, |_, reporter| async move {
             let mut rows = Rows::new();
             let mut report = report_walk(&reporter);
-            let walk = measure(&client, &path, &mut report, |usage| rows.offer(usage));
+            let walk = measure(&client, &path, None, &mut report, |usage| rows.offer(usage));
             let mut measured = run_walk(&client, walk).await?;
             measured.find_owners(&start_top()?).await?;
 
