@@ -27,6 +27,10 @@ const PROBE_INTERVAL_MS: (u64, u64) = (1000, 10_000);
 /// own processing out of the round trip, and sizes the window for a new round trip.
 const COST_PER_MS: u64 = 100;
 
+/// A new round trip sizes the window to at most this many smallest windows. A long link may also be
+/// thin, and then needs seconds for each megabyte.
+const JUMP_WINDOWS_MAX: u64 = 5;
+
 #[derive(Debug)]
 pub(super) struct Window {
     min: u64,
@@ -158,7 +162,7 @@ impl Window {
 
         // A longer pipeline holds more. Growing into it would take many of its long round trips.
         let added_ms = self.round_trip_ms.unwrap_or(0).saturating_sub(before_ms);
-        self.size = self.size.max(added_ms * COST_PER_MS);
+        self.size = self.size.max((added_ms * COST_PER_MS).min(JUMP_WINDOWS_MAX * self.min));
     }
 
     /// Only a probe can raise the round trip, because any other sample may include queuing.
@@ -290,6 +294,27 @@ mod tests {
             total_ms / 200
         });
         assert!(90 * limited_ms <= 100 * open_ms, "{limited_ms} ms instead of {open_ms}");
+    }
+
+    /// A backlog on the link delays every other write, and the ACKs that keep the quorum.
+    #[test]
+    fn a_deep_pipeline_builds_no_long_backlog_on_a_thin_link() {
+        for (cost, transfer_ms, delay_ms) in [(100, 80, 150), (1000, 200, 40)] {
+            let mut window = Window::new(WindowLimits::DEFAULT);
+            let mut in_flight = VecDeque::new();
+            let mut busy_until_ms = 0;
+            for now_ms in 0..60_000 {
+                in_flight.pop_front_if(|done_ms| *done_ms <= now_ms);
+                window.update(in_flight.len() * cost, now_ms);
+
+                while window.has_room(now_ms) {
+                    window.record_started(cost, false, now_ms);
+                    busy_until_ms = now_ms.max(busy_until_ms) + transfer_ms;
+                    in_flight.push_back(busy_until_ms + delay_ms);
+                }
+                assert!(busy_until_ms - now_ms < 2500, "{} at {now_ms} ms", in_flight.len());
+            }
+        }
     }
 
     #[test]
