@@ -25,6 +25,8 @@ fn members_change_without_credentials_and_acls_still_hold() {
     harness::assert_soon("another member's client is named", || {
         workspace.stdout("rookeeper history /elsewhere").contains("127.0.0.1:")
     });
+    let by_file = workspace.stdout("rookeeper history /elsewhere --config */server-3/zoo.cfg");
+    assert!(by_file.contains("127.0.0.1:"), "{by_file}");
     workspace.stdout("rookeeper cluster transfer-leader");
     workspace.stdout("rookeeper cluster promote 4; rookeeper cluster remove 3");
     ensemble.request("restart 3", "server 3 is process").unwrap();

@@ -92,9 +92,9 @@ fn the_files_give_each_existing_child_once() -> Result<()> {
 
     create("/t")?;
     for parent in ["/t", "/t/7"] {
-        (0..5000).try_for_each(|number| create(&format!("{parent}/{number}")))?;
+        (0..8000).try_for_each(|number| create(&format!("{parent}/{number}")))?;
     }
-    for path in (0..5000).step_by(50).map(|number| format!("/t/{number}")) {
+    for path in (0..8000).step_by(50).map(|number| format!("/t/{number}")) {
         session.delete(&path)?;
         if path.ends_with("00") {
             session.create(&path, b"", CreateMode::Persistent)?;
@@ -109,5 +109,56 @@ fn the_files_give_each_existing_child_once() -> Result<()> {
     // Only a command that reads the files can miss a snapshot.
     here.stdout("rm data/version-2/snapshot.*");
     here.expect("rookeeper du /t --config zoo.cfg", 1, "children of /t from the files");
+    Ok(())
+}
+
+/// The server would send this list, but its copies would take a quarter of the limit.
+#[test]
+fn a_list_of_few_long_names_is_not_requested() -> Result<()> {
+    let here = Workspace::with(|it| it.line("rookeeper.memoryLimit=64m").line("forceSync=no"));
+    let mut session = Session::open(here.address.parse()?, 40_000)?;
+    session.create("/t", b"", CreateMode::Persistent)?;
+    for number in 0..4000 {
+        session.create(&format!("/t/{number:01000}"), b"", CreateMode::Persistent)?;
+    }
+
+    ensure!(here.stdout("rookeeper du --config zoo.cfg").contains("4000 in /t"));
+    let log = here.server.as_ref().unwrap().log();
+    ensure!(!log.contains("large child list"), "{log}");
+    Ok(())
+}
+
+/// Only the create of `/t/-witness` dates the last children of the other parents.
+#[test]
+fn an_interrupted_cleanup_in_slices_keeps_the_proof_of_age() -> Result<()> {
+    const PARENTS: usize = 3000;
+
+    let mut here = Workspace::with(|it| it.line("rookeeper.memoryLimit=32m").line("forceSync=no"));
+    let mut session = Session::open(here.address.parse()?, 40_000)?;
+    let parents = Vec::from_iter((0..PARENTS).map(|number| format!("/t/{number:0200}")));
+    for path in std::iter::once("/t").chain(parents.iter().map(String::as_str)) {
+        session.create(path, b"", CreateMode::Persistent)?;
+    }
+    for child in parents.iter().map(|parent| format!("{parent}/lock")) {
+        session.create(&child, b"", CreateMode::Persistent)?;
+        session.delete(&child)?;
+    }
+
+    // The restart writes a snapshot. The log is read before that, so the witness comes first.
+    let server = here.server.as_mut().unwrap();
+    server.terminate().and_then(|_| server.restart())?;
+    here.stdout("rookeeper create /t/-witness ''; sleep 0.01");
+
+    let cleanup =
+        "rookeeper find /t --mindepth 1 --maxdepth 1 --mtime +0s --delete --config zoo.cfg";
+    let running = here.command(&format!("exec {cleanup} --yes --rate 1000")).start()?;
+    let mut observer = Session::open(here.address.parse()?, 40_000)?;
+    wait_until("the first slice is deleted", harness::ensemble::TIMEOUT, || {
+        Ok(observer.exists("/t", false)?.is_some_and(|stat| stat.num_children < 900))
+    })?;
+    drop(running);
+
+    let plan = &here.json(&format!("{cleanup} --json"), 0)["plan"];
+    ensure!(plan["kept_in_doubt"] == 0, "{plan}");
     Ok(())
 }

@@ -261,21 +261,20 @@ pub struct DevelopmentServer {
     pub connection: ConnectionOptions,
 }
 
-impl DevelopmentServer {
-    /// The directories of the other members of `rookeeper ensemble`, also of the stopped ones.
-    pub(crate) fn find_other_members(&self) -> Vec<PathBuf> {
-        let is_member_folder = |folder: &Path| {
-            let name = folder.file_name().and_then(|name| name.to_str());
-            name.and_then(|name| name.strip_prefix("server-")?.parse::<u16>().ok()).is_some()
-        };
+/// Given the `dataDir` of a member of `rookeeper ensemble`, returns those of the other members, also
+/// of the stopped ones.
+pub(crate) fn find_other_members(data_dir: &Path) -> Vec<PathBuf> {
+    let is_member_folder = |folder: &Path| {
+        let name = folder.file_name().and_then(|name| name.to_str());
+        name.and_then(|name| name.strip_prefix("server-")?.parse::<u16>().ok()).is_some()
+    };
 
-        // Each member has `server-ID/data`.
-        let own = self.dirs.data_dir.parent().filter(|it| self.is_member && is_member_folder(it));
-        let siblings = own.and_then(|own| own.parent()?.read_dir().ok()).into_iter().flatten();
-        let folders = siblings.flatten().map(|entry| entry.path());
-        let others = folders.filter(|it| is_member_folder(it) && Some(it.as_path()) != own);
-        others.map(|it| it.join("data")).filter(|it| it.join("version-2").is_dir()).collect()
-    }
+    // Each member has `server-ID/data`.
+    let own = data_dir.parent().filter(|it| is_member_folder(it));
+    let siblings = own.and_then(|own| own.parent()?.read_dir().ok()).into_iter().flatten();
+    let folders = siblings.flatten().map(|entry| entry.path());
+    let others = folders.filter(|it| is_member_folder(it) && Some(it.as_path()) != own);
+    others.map(|it| it.join("data")).filter(|it| it.join("version-2").is_dir()).collect()
 }
 
 /// Asks the servers of `--server` on this machine for their directories.

@@ -25,7 +25,7 @@ pub(super) struct Cutoff {
     pub(super) time_ms: i64,
     now_ms: i64,
     /// The highest zxid with a time up to the cutoff.
-    last_old: Zxid,
+    pub(super) last_old: Zxid,
     /// The lowest zxid with a later time.
     first_young: Zxid,
 }

@@ -153,10 +153,10 @@ fn select_planned(matches: &Matches) -> Vec<u32> {
 
 /// The matches to delete, oldest first. Later znodes prove the age of earlier ones, so in this order
 /// an interrupted cleanup leaves the proof for the next one.
-fn order_by_age(matches: &Matches) -> Vec<u32> {
+fn order_by_age(matches: &Matches) -> impl Iterator<Item = (String, Facts)> {
     let mut order = select_planned(matches);
     order.sort_unstable_by_key(|index| (matches.facts(*index).last_change, *index));
-    order
+    order.into_iter().map(|index| (matches.path(index), matches.facts(index)))
 }
 
 /// Up to [`SAMPLES_MAX`] items, evenly spread.
@@ -281,13 +281,9 @@ impl Cleanup {
 
         let CleanupSummary { path, planned, .. } = &self.summary;
         let mut deletion = Deletion::new(client, path, *planned, rate, report);
-        if let Some(matches) = &self.matches {
-            deletion.delete(matches, &order_by_age(matches)).await?;
-        } else {
-            let mut slices = Slices::open(client, &self.search, None, None).await?;
-            while let Some(matches) = slices.next().await? {
-                deletion.delete(&matches, &order_by_age(&matches)).await?;
-            }
+        match &self.matches {
+            Some(matches) => deletion.delete(order_by_age(matches)).await?,
+            None => self.delete_in_slices(client, &mut deletion).await?,
         }
 
         let CleanupOutcome { denied, first_denied, .. } = &deletion.outcome;
@@ -296,5 +292,24 @@ impl Cleanup {
             "no permission to delete {denied} znodes, such as {}",
             escape_field(path)
         )))
+    }
+
+    async fn delete_in_slices(
+        &self,
+        client: &Client,
+        deletion: &mut Deletion<'_>,
+    ) -> CommandResult {
+        // Slices come in any order of age, so the znodes that prove the age of all wait for the end.
+        // They are those of one transaction.
+        let proof = self.search.last_old_zxid();
+        let mut witnesses = Vec::new();
+
+        let mut slices = Slices::open(client, &self.search, None, None).await?;
+        while let Some(matches) = slices.next().await? {
+            let is_witness = |(_, facts): &(String, Facts)| Some(facts.last_change) == proof;
+            witnesses.extend(order_by_age(&matches).filter(is_witness));
+            deletion.delete(order_by_age(&matches).filter(|it| !is_witness(it))).await?;
+        }
+        deletion.delete(witnesses.into_iter()).await
     }
 }

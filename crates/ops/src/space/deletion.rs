@@ -4,6 +4,7 @@
 //! is conditional on a zxid, so within that one round trip two changes go unnoticed: a child that
 //! comes and goes, and a znode that is deleted and created again.
 
+use std::iter::Peekable;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -14,11 +15,11 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
 use super::age::last_change;
-use super::matches::{Facts, Matches};
+use super::matches::Facts;
 use super::subtrees::is_disposable;
 use crate::Progress;
 use crate::error::PathContext;
-use crate::subtree::batch_length;
+use crate::subtree::{MULTI_BYTES_MAX, WRITE_OVERHEAD_BYTES, batch_length};
 
 /// The most deletes in one multi, unless one subtree has more. The writes of other clients wait
 /// behind it.
@@ -75,11 +76,15 @@ impl<'a> Deletion<'a> {
         Deletion { client, root, rate, due: Instant::now(), progress, report, outcome }
     }
 
-    /// Deletes these matches, in this order.
-    pub(super) async fn delete(&mut self, matches: &Matches, mut rest: &[u32]) -> CommandResult {
-        while !rest.is_empty() {
-            let batch = self.next_batch(matches, rest);
-            rest = &rest[batch.len()..];
+    /// Deletes the matches at these paths, in this order.
+    pub(super) async fn delete(
+        &mut self,
+        matches: impl Iterator<Item = (String, Facts)>,
+    ) -> CommandResult {
+        let targets = matches.map(|(path, facts)| Target { path, facts, versions: Vec::new() });
+        let mut rest = targets.peekable();
+        while let Some(first) = rest.next() {
+            let batch = self.fill_batch(first, &mut rest);
             let znodes: u32 = batch.iter().map(|it| it.facts.znodes).sum();
 
             // Lost time is not made up for, because a slow server needs no burst.
@@ -94,21 +99,27 @@ impl<'a> Deletion<'a> {
         Ok(())
     }
 
-    /// Returns the first of `indexes` that the rate allows at once; at least one.
-    fn next_batch(&self, matches: &Matches, indexes: &[u32]) -> Vec<Target> {
+    /// Adds to `first` as many of the next targets as the rate and the size of a request allow.
+    fn fill_batch(
+        &self,
+        first: Target,
+        rest: &mut Peekable<impl Iterator<Item = Target>>,
+    ) -> Vec<Target> {
         let znodes_max = (self.rate.get() as usize / BATCHES_PER_SECOND).clamp(1, BATCH_MAX);
-        let mut batch = Vec::new();
         let mut znodes = 0;
-        for index in indexes {
-            let facts = matches.facts(*index);
-            znodes += facts.znodes as usize;
-            if znodes > znodes_max && !batch.is_empty() {
-                break;
-            }
-            batch.push(Target { path: matches.path(*index), facts, versions: Vec::new() });
-        }
+        let mut bytes = 0;
+        let mut fits = |target: &Target| {
+            znodes += target.facts.znodes as usize;
+            bytes += target.path.len() + WRITE_OVERHEAD_BYTES;
+            znodes <= znodes_max && bytes <= MULTI_BYTES_MAX
+        };
 
-        batch.truncate(batch_length(batch.iter().map(|it| it.path.as_str())));
+        // The first target goes even if it exceeds a limit alone.
+        fits(&first);
+        let mut batch = vec![first];
+        while let Some(target) = rest.next_if(&mut fits) {
+            batch.push(target);
+        }
         batch
     }
 
@@ -181,9 +192,9 @@ async fn read_versions(
     target: &Target,
 ) -> CommandResult<Option<Vec<(String, i32)>>> {
     // A set, a child and a new znode at this path each raise the zxid.
-    let is_unchanged = |stat: &Stat| last_change(stat) <= target.facts.last_change;
-
+    let planned = target.facts.last_change;
     if !target.facts.is_subtree {
+        let is_unchanged = |stat: &Stat| last_change(stat) == planned;
         let stat = client.exists(&target.path).await.for_path(&target.path)?;
         return Ok(stat.filter(is_unchanged).map(|stat| vec![(target.path.clone(), stat.version)]));
     }
@@ -199,7 +210,7 @@ async fn read_versions(
                 Err(ReadError::NoNode) => return Ok(None),
                 list => list.for_path(&path)?,
             };
-            if !is_unchanged(&list.stat) || !is_disposable(&list.stat) {
+            if last_change(&list.stat) > planned || !is_disposable(&list.stat) {
                 return Ok(None);
             }
 

@@ -64,16 +64,33 @@ pub(super) fn group(matches: &Matches, planned: &[u32]) -> (Vec<Group>, usize) {
 
 /// Adds the groups of another slice of a plan. Returns the number of groups that this leaves out.
 pub(super) fn merge(groups: &mut Vec<Group>, more: Vec<Group>) -> usize {
+    let kind_of = |it: &Group| Vec::from_iter(it.example.split('/').map(without_numbers));
+
+    // A slice may have only a part of a group, whose pattern is then narrower.
     let earlier = groups.len();
     for group in more {
-        match groups[..earlier].iter_mut().find(|it| it.pattern == group.pattern) {
-            Some(same) => same.count += group.count,
+        let kind = kind_of(&group);
+        let is_same = |it: &&mut Group| it.pattern == group.pattern || kind_of(it) == kind;
+        match groups[..earlier].iter_mut().find(is_same) {
+            Some(same) => {
+                same.count += group.count;
+                same.pattern = join_patterns(&same.pattern, &group.pattern);
+            }
             None => groups.push(group),
         }
     }
 
     groups.sort_by_key(|it| it.count);
     omit_middle(groups)
+}
+
+/// A pattern that covers two others with the same number of names.
+fn join_patterns(one: &str, other: &str) -> String {
+    let join = |(one, other): (&str, &str)| {
+        let glob = common_glob([one, other].into_iter());
+        glob.map_or_else(|| one.to_owned(), |glob| glob.replace("**", "*"))
+    };
+    Vec::from_iter(one.split('/').zip(other.split('/')).map(join)).join("/")
 }
 
 /// Keeps the rarest and the largest of sorted groups, and returns the number of the others.
@@ -257,6 +274,21 @@ mod tests {
             let paths = (0..100).map(name).chain([rare.into()]).map(|it| format!("/t/{it}"));
             assert_eq!(patterns(paths).0, [format!("1 /t/{rare}"), format!("100 /t/{glob}")]);
         }
+    }
+
+    #[test]
+    fn a_slice_with_a_part_of_a_group_adds_no_rare_one() {
+        let one = |pattern: &str, count, example: &str| {
+            vec![Group { pattern: pattern.into(), count, example: example.into() }]
+        };
+
+        let mut groups = one("/m/d9/order-*", 5, "/m/d9/order-1");
+        merge(&mut groups, one("/m/d*/order-*", 90, "/m/d0/order-7"));
+        merge(&mut groups, one("/m/d3/order-22", 1, "/m/d3/order-22"));
+        merge(&mut groups, one("/m/d3/order-barrier", 1, "/m/d3/order-barrier"));
+
+        let found = Vec::from_iter(groups.iter().map(|it| (it.count, it.pattern.as_str())));
+        assert_eq!(found, [(1, "/m/d3/order-barrier"), (96, "/m/d*/order-*")]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use command::CommandResult;
 use inspect::applications::{Applications, Recognizer};
 use inspect::usage::ZnodeSize;
-use rookeeper_client::{Client, ErrorCode, Stat};
+use rookeeper_client::{Client, ErrorCode, Stat, Zxid};
 
 use super::age::{Age, Cutoff, last_change};
 use super::filter::{Filter, Range};
@@ -62,6 +62,11 @@ impl Search {
     /// With a minimum age, the time since which no match has changed.
     pub(super) fn cutoff_ms(&self) -> Option<i64> {
         self.age.older.as_ref().map(|it| it.time_ms)
+    }
+
+    /// With a minimum age, the highest zxid that is known to have it.
+    pub(super) fn last_old_zxid(&self) -> Option<Zxid> {
+        self.age.older.as_ref().map(|it| it.last_old)
     }
 }
 

@@ -258,12 +258,14 @@ impl Reader {
         let member = self.rules.member.as_ref();
         let count = stat.num_children.unsigned_abs() as usize;
         let from_files = Ok((Entry::Stored(stat, count), Vec::new()));
-        if member.is_some_and(|member| !member.can_list(count)) {
+        if let Some(member) = member
+            && !member.can_list(path, count).await
+        {
             return from_files;
         }
 
         match client.children(path).await.for_path(path) {
-            // Few children can have long names.
+            // A few children can have huge names, or the server may have no memory left.
             Err(error) if member.is_some() && is_refused_list(error.code) => from_files,
             Err(error) => Err(error),
             Ok(list) => Ok((Entry::Znode(list.stat, list.names.len()), list.names)),

@@ -9,7 +9,9 @@ use inspect::history::{Directory, Source, SyncServer};
 
 use crate::common::admin_port::admin_port;
 use crate::common::connection::ConnectionOptions;
-use crate::common::local::{connect_to_member, find_development_server, is_listening};
+use crate::common::local::{
+    connect_to_member, find_development_server, find_other_members, is_listening,
+};
 use crate::common::server_config::Location;
 
 // A doc comment would replace the help of the subcommand.
@@ -54,7 +56,8 @@ impl From<Source> for Opened {
 impl SourceOptions {
     pub(crate) fn open(&self, connection: &ConnectionOptions) -> CommandResult<Opened> {
         let (config, dirs) = self.location.resolve().map_err(CommandError::new)?;
-        let mut other_members = Vec::new();
+        let is_for_development =
+            config.as_ref().map_or(dirs.is_none(), |it| it.access.trusts_loopback());
         let (dirs, is_member, own) = match (&self.url, &self.archive, dirs) {
             (Some(url), ..) => {
                 let server = admin_port(url, connection).map_err(CommandError::new)?;
@@ -73,11 +76,12 @@ impl SourceOptions {
                 );
                 let server =
                     find_development_server(connection)?.ok_or(CommandError::usage(missing))?;
-                other_members = server.find_other_members();
                 (server.dirs, Some(server.is_member), Some(server.connection))
             }
         };
 
+        let other_members =
+            if is_for_development { find_other_members(&dirs.data_dir) } else { Vec::new() };
         let is_log_dir_named = own.is_some() || self.location.names_log_dir();
         let sync = (!self.no_sync).then(|| sync_server(own.clone(), connection.clone()));
         let source = Source::Directory(Directory { dirs, is_member, is_log_dir_named, sync });

@@ -178,7 +178,10 @@ impl UndoHints {
             }
         }
         if omitted > 0 {
-            eprint_line("note: smaller deletions get no command; narrow the path or --since");
+            eprint_line(
+                "note: smaller deletions get no command; narrow the path or --since, or leave out \
+                 --deleted-by to bring back what any session has deleted after a row's zxid",
+            );
         }
 
         if let Some(last) = self.last.as_ref().filter(|it| it.operation != Operation::Delete) {
