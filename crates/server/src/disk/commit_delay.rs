@@ -10,14 +10,24 @@
 
 use std::time::Duration;
 
-use crate::driver::log_queue::DELAYED_BYTES_MAX;
-
 /// The fsync time from which a disk is slow: a client round trip takes less than half of it.
 const SLOW_FSYNC: Duration = Duration::from_millis(1);
 
 const DELAY_MAX: Duration = Duration::from_millis(5);
 
+/// What a slow disk writes in a microsecond. If the bytes of a batch explain the time of its fsync, a
+/// larger batch would only take longer, and gain nothing.
+const BYTES_PER_US: u128 = 100;
+
 const BACKOFF_FSYNCS_MAX: u32 = 32;
+
+/// The limits of one delay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Delay {
+    pub(crate) time: Duration,
+    /// The size of the next batch that ends the delay.
+    pub(crate) bytes: usize,
+}
 
 /// Tracks the fsync time and whether delays have been worthwhile.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,22 +40,18 @@ pub(crate) struct CommitDelay {
 
 impl CommitDelay {
     /// Records an fsync, and returns how long the next one may be delayed, if at all.
-    pub(crate) fn next_delay(
-        &mut self,
-        txns: u64,
-        bytes: usize,
-        took: Duration,
-    ) -> Option<Duration> {
+    pub(crate) fn next_delay(&mut self, txns: u64, bytes: usize, took: Duration) -> Option<Delay> {
         // Use the faster of the last two fsyncs, so that one outlier causes no delay.
         let usual = took.min(std::mem::replace(&mut self.last_took, took));
         self.backoff_left = self.backoff_left.saturating_sub(1);
-        let is_worthwhile =
-            usual >= SLOW_FSYNC && bytes <= DELAYED_BYTES_MAX && self.backoff_left == 0;
+
+        let bytes_max = usize::try_from(usual.as_micros() * BYTES_PER_US).unwrap_or(usize::MAX);
+        let is_worthwhile = usual >= SLOW_FSYNC && bytes <= bytes_max && self.backoff_left == 0;
 
         // The writes that are queued already pay for the delay, so few clients justify only a short
         // one. A lone client that needs a round trip to another zone is then not awaited.
         let quarters = u32::try_from(txns).map_or(3, |txns| txns.min(3));
-        is_worthwhile.then(|| DELAY_MAX.min(usual * quarters / 4))
+        is_worthwhile.then(|| Delay { time: DELAY_MAX.min(usual * quarters / 4), bytes: bytes_max })
     }
 
     /// Records that `arrived` transactions came during a delay that waited for `answered`. Clients
@@ -79,7 +85,7 @@ mod tests {
                 .next_delay(10, 2000, took)
                 .inspect(|_| commit_delay.record_outcome(arrived, 10))
         };
-        (0..syncs).filter_map(sync).collect()
+        (0..syncs).filter_map(sync).map(|delay| delay.time).collect()
     }
 
     #[test]
@@ -95,14 +101,22 @@ mod tests {
         let mut commit_delay = CommitDelay::default();
         assert_eq!(waits(&mut commit_delay, 4, 4 * MS, 10), [3 * MS; 3]);
         assert_eq!(waits(&mut commit_delay, 2, 900 * MS, 10), [3 * MS, DELAY_MAX]);
-        assert_eq!(commit_delay.next_delay(10, DELAYED_BYTES_MAX + 1, 2 * MS), None);
+        assert_eq!(commit_delay.next_delay(10, 200_001, 2 * MS), None);
+    }
+
+    #[test]
+    fn large_batch_is_awaited_if_its_size_does_not_explain_the_fsync() {
+        let mut commit_delay = CommitDelay { last_took: 30 * MS, ..CommitDelay::default() };
+        let delay = commit_delay.next_delay(100, 1_000_000, 30 * MS);
+        assert_eq!(delay, Some(Delay { time: DELAY_MAX, bytes: 3_000_000 }));
     }
 
     #[test]
     fn small_batch_delays_a_quarter_of_an_fsync_per_transaction() {
         let mut commit_delay = CommitDelay { last_took: 4 * MS, ..CommitDelay::default() };
-        let delays = [1, 2, 3, 4].map(|txns| commit_delay.next_delay(txns, 200, 4 * MS));
-        assert_eq!(delays, [MS, 2 * MS, 3 * MS, 3 * MS].map(Some));
+        let delays =
+            [1, 2, 3, 4].map(|txns| commit_delay.next_delay(txns, 200, 4 * MS).unwrap().time);
+        assert_eq!(delays, [MS, 2 * MS, 3 * MS, 3 * MS]);
     }
 
     #[test]
@@ -111,7 +125,7 @@ mod tests {
         let (mut commit_delay, mut batch, mut delays) = (CommitDelay::default(), 100, 0);
         for _ in 0..100 * BACKOFF_FSYNCS_MAX {
             let delay = commit_delay.next_delay(batch, 2000, 2 * MS);
-            let arrived = delay.map_or(0, |it| u64::try_from(it.as_micros()).unwrap() / 20);
+            let arrived = delay.map_or(0, |it| u64::try_from(it.time.as_micros()).unwrap() / 20);
             if delay.is_some() {
                 commit_delay.record_outcome(arrived, batch);
                 delays += 1;

@@ -100,7 +100,7 @@ impl DiskThread {
             let delay = commit_delay.next_delay(synced.txns, synced.bytes, now - started);
             worker.finish(&synced, &mut self)?;
             if let Some(delay) = delay {
-                let arrived = self.driver.log.wait_for_txns(synced.txns, delay);
+                let arrived = self.driver.log.wait_for_txns(synced.txns, delay.bytes, delay.time);
                 commit_delay.record_outcome(arrived, synced.txns);
             }
         }

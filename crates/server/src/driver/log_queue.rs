@@ -10,9 +10,6 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use storage::SnapshotFile;
 use tokio::sync::{Notify, oneshot};
 
-/// Above this batch size, fsync time grows with the bytes, so a larger batch gains nothing.
-pub(crate) const DELAYED_BYTES_MAX: usize = 128 << 10;
-
 /// The queue from the driver to the disk thread.
 pub(crate) struct LogQueue {
     shared: Arc<Shared>,
@@ -121,13 +118,13 @@ impl LogQueue {
     }
 
     /// Waits until `wanted` transactions have arrived since the last fsync, and returns how many
-    /// have. Returns early on timeout, on close, if another operation is queued, or if the queued
-    /// bytes are already large.
-    pub(crate) fn wait_for_txns(&self, wanted: u64, timeout: Duration) -> u64 {
+    /// have. Returns early on timeout, on close, if another operation is queued, or if more than
+    /// `bytes_max` are queued.
+    pub(crate) fn wait_for_txns(&self, wanted: u64, bytes_max: usize, timeout: Duration) -> u64 {
         let mut queue = self.lock();
         let waits = |queue: &mut DiskQueue| {
             queue.arrived() < wanted
-                && queue.bytes() <= DELAYED_BYTES_MAX
+                && queue.bytes() <= bytes_max
                 && !queue.has_ops()
                 && !queue.is_closed()
         };
