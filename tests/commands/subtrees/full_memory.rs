@@ -92,9 +92,9 @@ fn the_files_give_each_existing_child_once() -> Result<()> {
 
     create("/t")?;
     for parent in ["/t", "/t/7"] {
-        (0..8000).try_for_each(|number| create(&format!("{parent}/{number}")))?;
+        (0..9000).try_for_each(|number| create(&format!("{parent}/{number}")))?;
     }
-    for path in (0..8000).step_by(50).map(|number| format!("/t/{number}")) {
+    for path in (0..9000).step_by(50).map(|number| format!("/t/{number}")) {
         session.delete(&path)?;
         if path.ends_with("00") {
             session.create(&path, b"", CreateMode::Persistent)?;
