@@ -41,7 +41,13 @@ fn open(server: &Server) -> Session {
 /// Asserts that memory is released and that the peak stayed below the limit, at which the OOM
 /// killer would act.
 fn assert_memory_released(server: &Server) {
-    assert_soon("memory is released", || server.usage().unwrap().rss_bytes < LIMIT_BYTES / 4);
+    // The resident pages of the executable do not count. In a test build they are most of the rest.
+    assert_soon("memory is released", || {
+        let used = proc_value(&format!("{}/status", server.pid()), "RssAnon");
+        let used_kib: u64 = used.trim_end_matches(" kB").parse().unwrap();
+        used_kib * 1024 < LIMIT_BYTES / 8
+    });
+
     let peak = server.usage().unwrap().peak_bytes;
     println!("peak of {} MiB, limit {}", peak >> 20, LIMIT_BYTES >> 20);
     assert!(peak < LIMIT_BYTES, "{peak} bytes");
