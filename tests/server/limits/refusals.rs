@@ -189,8 +189,18 @@ fn end_refusals(limited: &Limited) -> Result<()> {
 }
 
 pub fn fill_memory(operator: &mut Session) {
+    /// Longer than the server waits before it compacts again, which can make room.
+    const SETTLED: Duration = Duration::from_secs(4);
+
     let data = vec![7; 100_000];
-    while operator.create("/filler/", &data, PersistentSequential).is_ok() {}
+    let mut accepted = Instant::now();
+    loop {
+        match operator.create("/filler/", &data, PersistentSequential) {
+            Ok(_) => accepted = Instant::now(),
+            Err(_) if accepted.elapsed() > SETTLED => break,
+            Err(_) => std::thread::sleep(Duration::from_millis(100)),
+        }
+    }
 
     // These watches take memory too, so that no compaction gets the server back below its limit.
     for number in 0..10 {
