@@ -130,7 +130,7 @@ fn a_local_operator_on_a_follower_repairs_an_acl() -> Result<()> {
     }
 
     workspace.stdout(
-        "for path in $(rookeeper ls -R /app | tac) /; do echo setAcl $path ip:192.0.2.1:r; done |
+        "for path in $(rookeeper ls -R /app | sort -r) /; do echo setAcl $path ip:192.0.2.1:r; done |
          rookeeper shell --stop-on-error",
     );
     workspace.expect("rookeeper get /app/db", 1, "permission denied");
