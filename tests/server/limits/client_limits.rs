@@ -24,8 +24,10 @@ impl Limited {
     pub fn start(rules: &str) -> Result<Limited> {
         let folder = tempfile::tempdir()?;
         let (limits, prometheus) = (limits_line(folder.path(), rules)?, prometheus_lines());
-        let lines =
-            format!("{limits} {prometheus} minSessionTimeout=2000 rookeeper.memoryLimit=96m");
+        let lines = format!(
+            "{limits} {prometheus} minSessionTimeout=2000 maxSessionTimeout=120000 \
+             rookeeper.memoryLimit=96m"
+        );
         let server = Server::start(Kind::rookeeper(), &settings(folder.path(), &lines))?;
         Ok(Limited { server, folder })
     }

@@ -113,7 +113,9 @@ impl Refusal {
 
     fn check(&self, library: Library) -> Result<()> {
         let (limited, folder) = (Limited::start(self.rules)?, tempfile::tempdir()?);
-        let mut operator = limited.open("super:secret", 30_000)?;
+
+        // The operator's watches keep the memory full, and must outlast ClickHouse's retries.
+        let mut operator = limited.open("super:secret", 120_000)?;
         for path in ["/filler", "/app", "/app/tree", "/app/tree/a", "/app/tree/b"] {
             operator.create(path, b"", Persistent)?;
         }
