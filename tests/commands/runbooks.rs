@@ -100,7 +100,10 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
             }
         });
     };
-    let script = documented("rookeeper top").replace("10.0.0.7", "127.0.0.7").replace("=100", "=2");
+    let rate = format!("={}", 2 * scale());
+    let script =
+        documented("rookeeper top").replace("10.0.0.7", "127.0.0.7").replace("=100", &rate);
+    let observed_max = 8.0 * scale() as f64;
     let steps: Vec<_> = script.lines().map(|line| format!("{on_member}; {line}")).collect();
     beside(flood, || {
         let top = workspace.run(&steps[0], 1);
@@ -114,7 +117,7 @@ fn a_host_with_a_session_per_request_is_found_and_limited() -> Result<()> {
         harness::wait_until("the host is slow", Duration::from_secs(60), || {
             let view = workspace.json(&format!("{} --json", steps[2]), 1);
             let host = view["hosts"].as_array().unwrap().iter().find(|it| it["ip"] == "127.0.0.7");
-            Ok(host.is_some_and(|it| it["requestsPerSecond"].as_f64().unwrap() <= 8.0))
+            Ok(host.is_some_and(|it| it["requestsPerSecond"].as_f64().unwrap() <= observed_max))
         })
     })
 }
