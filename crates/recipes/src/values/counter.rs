@@ -26,17 +26,38 @@ fn is_decimal_text(data: &[u8]) -> bool {
 }
 
 impl Encoding {
+    /// Returns the encoding that `data` has by all appearances.
+    fn recognize(data: &[u8]) -> Option<Encoding> {
+        match data.len() {
+            // Any eight bytes are a number, but a real counter has hardly ever only digits.
+            _ if is_decimal_text(data) => Some(Encoding::Text),
+            4 => Some(Encoding::Int),
+            8 => Some(Encoding::Long),
+            _ => None,
+        }
+    }
+
+    fn describe(self) -> &'static str {
+        match self {
+            Encoding::Int => "a 32-bit counter, as Curator's DistributedAtomicInteger writes it",
+            Encoding::Long => "a 64-bit counter, as Curator's DistributedAtomicLong writes it",
+            Encoding::Text => "decimal text, as kazoo's Counter writes it",
+        }
+    }
+
     fn read(self, path: &str, data: &[u8]) -> Result<i64, Error> {
+        // A 32-bit counter passes through values whose four bytes are digits, from 808,464,432 on.
+        let is_own = self == Encoding::Int && data.len() == 4;
+        if let Some(other) = Encoding::recognize(data).filter(|other| *other != self && !is_own) {
+            return Err(Error::foreign(path, format!("the value looks like {}", other.describe())));
+        }
+
         let corrupted = || Error::foreign(path, format!("{data:02x?} is not a counter value"));
         match self {
             _ if data.is_empty() => Ok(0),
             Encoding::Int => {
                 let bytes = data.first_chunk().ok_or_else(corrupted)?;
                 Ok(i32::from_be_bytes(*bytes).into())
-            }
-            // Any eight bytes are a number, but a real counter has hardly ever only digits.
-            Encoding::Long if is_decimal_text(data) => {
-                Err(Error::foreign(path, "the value is decimal text, as kazoo's Counter writes it"))
             }
             Encoding::Long => Ok(i64::from_be_bytes(*data.first_chunk().ok_or_else(corrupted)?)),
             Encoding::Text => {
@@ -255,5 +276,19 @@ mod tests {
         assert!(Encoding::Int.write("/a", 1 << 40).is_err());
         // Like Java, ignore trailing bytes.
         assert_eq!(Encoding::Int.read("/a", &[0, 0, 0, 1, 9]), Ok(1));
+    }
+
+    #[test]
+    fn a_counter_of_another_encoding_is_named() {
+        for (encoding, data, expected) in [
+            (Encoding::Int, &5_i64.to_be_bytes()[..], "64-bit"),
+            (Encoding::Int, b"12345", "decimal text"),
+            (Encoding::Long, &5_i32.to_be_bytes(), "32-bit"),
+            (Encoding::Text, &5_i64.to_be_bytes(), "64-bit"),
+        ] {
+            let error = encoding.read("/a", data).unwrap_err().to_string();
+            assert!(error.contains(expected), "{encoding:?}: {error}");
+        }
+        assert_eq!(Encoding::Int.read("/a", b"0000"), Ok(808_464_432));
     }
 }
