@@ -9,8 +9,10 @@ mod bench;
 mod runbooks;
 
 mod common {
+    mod completion;
     mod connection;
     mod contract;
+    mod guesses;
     mod help;
     mod options;
     pub mod tls_ports;

@@ -5,6 +5,11 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
+mod common {
+    mod first_start;
+    pub mod terminal;
+}
+
 mod data {
     mod past_states;
     mod undo_workloads;
@@ -30,6 +35,7 @@ mod files {
 }
 
 mod recipes {
+    mod elections;
     mod events;
     mod kazoo;
     mod subcommands;

@@ -88,9 +88,10 @@ pub enum ConfigError {
     },
 }
 
-/// The usage line, with the same forms as ZooKeeper's main class.
-pub const USAGE: &str =
-    "Usage: rookeeper server [-Dname=value ...] [configfile | port datadir [ticktime] [maxcnxns]]";
+/// The usage. Its first line has the forms of ZooKeeper's main class.
+pub const USAGE: &str = "\
+Usage: rookeeper server [-Dname=value ...] [configfile | port datadir [ticktime] [maxcnxns]]
+       rookeeper server [-Dname=value ...] [--config configfile | --port port]";
 
 impl ConfigError {
     /// The process exit code, as in ZooKeeper.

@@ -62,6 +62,7 @@ pub use storage::JavaProcess;
 pub use topics::access::{Access, Secret};
 pub use topics::admin::{Admin, Scheme};
 pub use topics::connection_throttle::{ConnectionThrottle, ConnectionWeights};
+pub use topics::connections::USUAL_PORT;
 pub use topics::connections::{Listen, SecureAddress};
 pub use topics::history::History;
 pub use topics::sasl::{ClientSasl, SaslLogin};

@@ -5,7 +5,8 @@ use std::num::NonZeroU64;
 
 use base::SessionId;
 use ipnet::IpNet;
-use node::{LimitRule, LimitScope};
+pub use node::LimitRule;
+use node::LimitScope;
 
 use crate::topics::limits::parse_size;
 
@@ -137,6 +138,12 @@ pub fn format_rule(rule: &LimitRule) -> String {
     let flags = FLAGS.into_iter().zip([rule.denies, rule.exempts, rule.is_report_only]);
     words.extend(flags.filter(|(_, is_set)| *is_set).map(|(flag, _)| flag.into()));
     words.join(" ")
+}
+
+/// The value of `per=` for this rule.
+#[must_use]
+pub fn scope_name(rule: &LimitRule) -> &'static str {
+    SCOPES.iter().find(|it| it.1 == rule.scope).map_or("", |it| it.0)
 }
 
 /// Says which clients and paths a rule selects, with control characters escaped.

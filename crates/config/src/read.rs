@@ -11,13 +11,16 @@ use crate::reports::diagnostics::diagnostics;
 use crate::reports::{lost_settings::unread_settings, upgrade::upgrade_notes};
 use crate::reports::{newer_defaults::newer_defaults, unknown_protections::unknown_protections};
 use crate::settings::{Setting, Settings};
-use crate::topics::connections::{MAX_CLIENT_CNXNS, USUAL_PORT};
+use crate::topics::connections::{MAX_CLIENT_CNXNS, USUAL_PORT, WHITELIST};
 use crate::topics::sessions::{self, TICK_TIME};
 use crate::topics::{admin, directories::DATA_DIR, ensemble, prometheus};
 use crate::{CommandLine, ConfigError, Dirs, Notice, Origin, ServerConfig};
 
 /// Purge interval for a server without any configuration. With a `zoo.cfg`, purging is opt-in.
 const DEFAULT_PURGE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
+
+/// The commands of `zkServer.sh`, which users also try as the name of a file.
+const SCRIPT_WORDS: [&str; 5] = ["start", "start-foreground", "stop", "restart", "status"];
 
 /// The defaults of a temporary server that differ from the usual ones.
 const TEMPORARY_PROPERTIES: [(&str, &str); 4] = [
@@ -37,7 +40,16 @@ impl ServerConfig {
         match &line.operands[..] {
             [port] if port.parse::<u16>().is_ok() && env.read(Path::new(port)).is_err() => {
                 Err(ConfigError::Usage(format!(
-                    "{port} is not a file; to serve on this port, give the data directory after it"
+                    "{port} is not a file; to serve on this port, write --port before it, or the \
+                     data directory after it"
+                )))
+            }
+            [word]
+                if SCRIPT_WORDS.contains(&word.as_str()) && env.read(Path::new(word)).is_err() =>
+            {
+                Err(ConfigError::Usage(format!(
+                    "{word} is a command of zkServer.sh; `rookeeper server` runs until Ctrl-C, and \
+                     `rookeeper status` shows its state"
                 )))
             }
             [file] => Self::from_file(Path::new(file), line, env),
@@ -71,19 +83,28 @@ impl ServerConfig {
         Ok(finish(config, settings, line))
     }
 
-    /// Builds the configuration from system properties alone: port 2181 and a daily purge.
+    /// Builds the configuration from system properties alone, for a first try: with a daily purge,
+    /// TTL znodes, and the usual words of a health check for clients on this machine.
     ///
     /// # Errors
     /// Returns an error if a property is invalid.
     pub fn default_for(
         data_dir: &Path,
+        port: u16,
         line: &CommandLine,
         env: &impl HostEnv,
     ) -> Result<Self, ConfigError> {
-        let settings = Settings::without_file(line.properties.clone());
+        let mut defaults = vec![("zookeeper.extendedTypesEnabled", "true")];
+        // The usual admin port may belong to the server on the usual client port.
+        defaults.extend((port != USUAL_PORT).then_some(("zookeeper.admin.serverPort", "0")));
+
+        let settings = with_defaults(line, &defaults);
         let data_dir = env.working_dir().join(data_dir);
-        let mut config = Self::standalone(&settings, None, USUAL_PORT, data_dir, None)?;
+        let mut config = Self::standalone(&settings, None, port, data_dir, None)?;
         config.purge.interval = Some(DEFAULT_PURGE_INTERVAL);
+        if settings.value(&WHITELIST).is_none() {
+            config.whitelist = config.whitelist.with_loopback_words();
+        }
         Ok(finish(config, settings, line))
     }
 
@@ -98,14 +119,7 @@ impl ServerConfig {
             return Err(ConfigError::Usage(text));
         }
 
-        let mut properties = line.properties.clone();
-        for (name, value) in TEMPORARY_PROPERTIES {
-            if properties.get(name).is_none() {
-                properties.set(name, value, Origin::CommandLine);
-            }
-        }
-
-        let settings = Settings::without_file(properties);
+        let settings = with_defaults(line, &TEMPORARY_PROPERTIES);
         let loopback = Some(Ipv4Addr::LOCALHOST.into());
         let mut config = Self::standalone(&settings, loopback, 0, data_dir.to_owned(), None)?;
         config.limits.max_client_cnxns = 0;
@@ -125,6 +139,17 @@ impl ServerConfig {
         (line.has_heap_limit && self.memory_limit_bytes.is_none() && !has_system_limit())
             .then(|| Notice::warning(TEXT))
     }
+}
+
+/// The properties of the command line, and those of `defaults` that it does not set.
+fn with_defaults(line: &CommandLine, defaults: &[(&str, &str)]) -> Settings {
+    let mut properties = line.properties.clone();
+    for &(name, value) in defaults {
+        if properties.get(name).is_none() {
+            properties.set(name, value, Origin::CommandLine);
+        }
+    }
+    Settings::without_file(properties)
 }
 
 /// The last step of every constructor: collects the notices and the upgrade notes.
@@ -230,10 +255,35 @@ mod tests {
     fn only_a_server_without_configuration_purges_by_itself() {
         let line = CommandLine::default();
         let config =
-            ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(&[])).expect("good");
+            ServerConfig::default_for(Path::new("data"), 2181, &line, &FakeEnv(&[])).expect("good");
         assert_eq!(config.purge.interval, Some(DEFAULT_PURGE_INTERVAL));
         assert_eq!((config.listen.port, config.limits.max_client_cnxns), (2181, 60));
         assert_eq!(read("dataDir=/data\nclientPort=2181").purge.interval, None);
+    }
+
+    #[test]
+    fn only_a_server_without_operands_has_ttls_and_more_words_for_loopback() {
+        let allows_mntr = |config: &ServerConfig, client: &str| {
+            config.whitelist.for_client(client.parse().unwrap()).allows(crate::Word::Mntr)
+        };
+        let plain = |flags: &[&str]| {
+            let words = Vec::from_iter(flags.iter().map(|it| (*it).to_owned()));
+            let line = CommandLine::read(&words, |_| None).unwrap();
+            ServerConfig::default_for(Path::new("data"), 2182, &line, &FakeEnv(&[])).unwrap()
+        };
+
+        let config = plain(&[]);
+        assert!(config.features.extended_types && config.notices.is_empty());
+        assert!(allows_mntr(&config, "::1") && allows_mntr(&config, "::ffff:127.0.0.1"));
+        assert!(!allows_mntr(&config, "192.0.2.1"));
+
+        let flags =
+            ["-Dzookeeper.4lw.commands.whitelist=ruok", "-Dzookeeper.extendedTypesEnabled=false"];
+        let operands = vec!["2182".into(), "data".into()];
+        let line = CommandLine { operands, ..CommandLine::default() };
+        for config in [plain(&flags), ServerConfig::from_args(&line, &FakeEnv(&[])).unwrap()] {
+            assert!(!config.features.extended_types && !allows_mntr(&config, "127.0.0.1"));
+        }
     }
 
     #[test]
@@ -241,7 +291,7 @@ mod tests {
         let warns = |flags: &str, has_system_limit: bool| {
             let variable = |name: &str| (name == "JVMFLAGS").then(|| flags.to_owned());
             let line = CommandLine::read(&[], variable).expect("known flags");
-            let config = ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(&[]));
+            let config = ServerConfig::default_for(Path::new("data"), 2181, &line, &FakeEnv(&[]));
             config.expect("good").heap_limit_warning(&line, || has_system_limit).is_some()
         };
         assert!(warns("-Xmx1g", false));

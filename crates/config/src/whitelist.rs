@@ -1,10 +1,15 @@
 //! The whitelist of four-letter words.
 
+use std::net::IpAddr;
+
 use crate::{Word, settings::Settings, topics::connections::WHITELIST};
 
 /// The set of enabled words (`4lw.commands.whitelist`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Whitelist(u32);
+pub struct Whitelist {
+    for_all: u32,
+    for_loopback: u32,
+}
 
 impl Whitelist {
     /// Parses a comma-separated list of names, or `*`. `srvr` is always enabled, because
@@ -15,7 +20,23 @@ impl Whitelist {
         let names = value.unwrap_or_default().split(',');
         let always =
             Self::of(Word::Srvr) | if read_only_enabled { Self::of(Word::Isro) } else { 0 };
-        Self(names.fold(always, |list, name| list | Self::named(name.trim())))
+        let for_all = names.fold(always, |list, name| list | Self::named(name.trim()));
+        Self { for_all, for_loopback: 0 }
+    }
+
+    /// Lets clients on this machine use the words that only read the server's state (C-195).
+    pub(crate) fn with_loopback_words(self) -> Self {
+        let words = [Word::Ruok, Word::Isro, Word::Mntr, Word::Conf];
+        Self { for_loopback: words.into_iter().fold(0, |list, word| list | Self::of(word)), ..self }
+    }
+
+    /// The words of the client at `address`.
+    #[must_use]
+    pub fn for_client(self, address: IpAddr) -> Self {
+        match address.to_canonical().is_loopback() {
+            true => Self { for_all: self.for_all | self.for_loopback, ..self },
+            false => self,
+        }
     }
 
     /// Reads the key, and warns of each item that enables nothing.
@@ -35,7 +56,7 @@ impl Whitelist {
     /// Returns true if the word is enabled.
     #[must_use]
     pub const fn allows(self, word: Word) -> bool {
-        self.0 & Self::of(word) != 0
+        self.for_all & Self::of(word) != 0
     }
 
     fn named(name: &str) -> u32 {

@@ -10,12 +10,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use bench::{
     Application, BenchError, NullServer, NullSettings, ServerSecurity, Target, parse_servers,
 };
 use cli::common::connection::ConnectionOptions;
+use cli::common::{duration, hints};
 use command::{CommandError, CommandResult, eprint_line, outln};
 use formats::connect_string::{SRV_PREFIX, split_chroot};
 use platform::signal::DeferredTermination;
@@ -78,7 +78,7 @@ pub(crate) enum Command {
 }))]
 #[command(mut_arg("timeout", |arg| {
     let arg = arg.help("Seconds to wait for a response before the run fails");
-    arg.alias("patience").default_value("10").value_parser(seconds)
+    arg.alias("patience").default_value("10").value_parser(duration::parse)
 }))]
 pub(crate) struct Servers {
     #[command(flatten)]
@@ -100,6 +100,7 @@ impl Servers {
     /// Runs a benchmark against these servers.
     fn run(&self, benchmark: impl FnOnce(Target) -> Result<(), BenchError>) -> CommandResult {
         let ConnectionOptions { server, timeout, settings, .. } = &self.connection;
+        hints::values::check_servers(server).map_err(CommandError::usage)?;
         let server = &list_srv_targets(server)?;
         let servers = parse_servers(server).map_err(CommandError::usage)?;
         let credentials = settings.auth.clone().map(|auth| (auth.scheme, auth.id));
@@ -158,12 +159,6 @@ pub(crate) struct Null {
     /// Size in bytes of the value that reads return.
     #[arg(long, default_value_t = 100)]
     value_bytes: usize,
-}
-
-/// Parses a number of seconds, which may be fractional: `0.5`.
-pub(crate) fn seconds(text: &str) -> Result<Duration, String> {
-    let seconds: f64 = text.parse().map_err(|_| format!("`{text}` is not a number of seconds"))?;
-    Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
 }
 
 pub(crate) fn run(command: Command) -> CommandResult<ExitCode> {

@@ -8,14 +8,14 @@ mod supervisor;
 
 use std::ffi::OsString;
 use std::fs;
-use std::io::{self, Read, Write};
+use std::io::{self, IsTerminal, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::mpsc::{self, SyncSender};
 use std::time::{Duration, Instant};
 
-use command::{CommandError, CommandResult, eprint_line, outln};
+use command::{CommandError, CommandResult, Suggestion, eprint_if_terminal, eprint_line, outln};
 use formats::srvr::Mode;
 use tree::DigestScheme;
 
@@ -122,7 +122,12 @@ fn start_and_supervise(arguments: &Arguments) -> io::Result<()> {
     outln!("{}", control::USAGE);
 
     let (on_quorum, quorum) = mpsc::sync_channel(1);
-    std::thread::spawn(move || finish_start(&addresses.join(","), &super_user, &on_quorum));
+    // At a terminal, the logs of the start would push the lines above off the screen.
+    member::set_quiet(io::stdout().is_terminal() && std::env::var_os("RUST_LOG").is_none());
+    std::thread::spawn(move || {
+        finish_start(&addresses.join(","), &super_user, &on_quorum);
+        member::set_quiet(false);
+    });
     supervisor::supervise(&mut members, &control, &delayed, &quorum)
 }
 
@@ -145,7 +150,7 @@ fn finish_start(servers: &str, super_user: &str, on_quorum: &SyncSender<()>) {
     repeat_addresses(servers);
 }
 
-/// Prints the addresses after the logs of the start, which push the first line off the screen.
+/// Prints the addresses once all servers have joined, below what they have logged.
 fn repeat_addresses(servers: &str) {
     let deadline = Instant::now() + JOIN_TIMEOUT;
     for server in servers.split(',') {
@@ -156,6 +161,8 @@ fn repeat_addresses(servers: &str) {
 
     // A closed stdout must not end the servers.
     let _ = writeln!(io::stdout(), "ready; clients connect to {servers}; Ctrl-C stops all servers");
+    let example = Suggestion::new("rookeeper status --server").args(servers.split(',').take(1));
+    eprint_if_terminal(&format!("in another terminal, try: {example}"));
 }
 
 fn is_serving(server: &str) -> io::Result<bool> {

@@ -1,6 +1,9 @@
-//! The text of `rookeeper --help`, which groups the commands by task.
+//! The layout of the help: the commands grouped by task, and a short page for each.
 
-use clap::{Command, Subcommand};
+use std::ffi::OsString;
+
+use clap::{Arg, Command, Subcommand};
+use cli::common::connection::SECURITY_HEADING;
 
 /// The heading and the commands of each group: those of its family, and those of the binary.
 pub(crate) fn groups() -> [(&'static str, Vec<String>); 8] {
@@ -12,7 +15,7 @@ pub(crate) fn groups() -> [(&'static str, Vec<String>); 8] {
         ("Operate an ensemble", family::<cli::ensemble::Command>(&["console", "bench"])),
         ("Back up and maintain data", family::<cli::data::Command>(&["recover"])),
         ("Inspect files", family::<cli::files::Command>(&["quorum-dump"])),
-        ("Get help", ["help", "man", "completions"].map(String::from).into()),
+        ("Get help", ["help", "version", "man", "completions"].map(String::from).into()),
     ]
 }
 
@@ -50,6 +53,52 @@ pub(crate) fn group_commands(mut binary: Command) -> Command {
     ))
 }
 
+/// Makes the `--help` of the subcommand in `words` fit a screen. `rookeeper help COMMAND` and the
+/// man page stay complete.
+pub(crate) fn shorten_if_asked(binary: Command, words: &[OsString]) -> Command {
+    match words.iter().any(|word| word == "--help" || word == "-h") {
+        true => shorten_subcommand(binary, words, "rookeeper help"),
+        false => binary,
+    }
+}
+
+fn shorten_subcommand(parent: Command, words: &[OsString], full_help: &str) -> Command {
+    let subcommand = words.first().and_then(|word| parent.find_subcommand(word));
+    let Some(name) = subcommand.map(|it| it.get_name().to_owned()) else {
+        return shorten(parent, full_help);
+    };
+
+    let full_help = format!("{full_help} {name}");
+    parent.mut_subcommand(name, |it| shorten_subcommand(it, &words[1..], &full_help))
+}
+
+/// Puts the examples first, gives each option one row, and only names those of TLS and SASL.
+fn shorten(mut command: Command, full_help: &str) -> Command {
+    let is_security = |argument: &Arg| argument.get_help_heading() == Some(SECURITY_HEADING);
+    let security = command.get_arguments().filter(|it| is_security(it) && !it.is_hide_set());
+    let names = Vec::from_iter(security.filter_map(|it| Some(format!("--{}", it.get_long()?))));
+
+    // Any long text makes clap spread every option over three lines.
+    if let Some(about) = command.get_long_about().cloned() {
+        command = command.about(about).long_about(None);
+    }
+    command = command.mut_args(|argument| match argument.get_long_help().cloned() {
+        _ if is_security(&argument) => argument.long_help(None).hide(true),
+        Some(help) => argument.help(help).long_help(None),
+        None => argument,
+    });
+
+    if let Some(examples) = command.get_after_help().cloned() {
+        command = command.before_help(examples).after_help(None);
+    }
+    if !names.is_empty() {
+        let names = names.join(", ");
+        command = command.after_help(format!("{SECURITY_HEADING}, in `{full_help}`:\n{names}"));
+    }
+    command
+        .help_template("{about}\n\n{usage-heading} {usage}\n\n{before-help}{all-args}{after-help}")
+}
+
 #[cfg(test)]
 mod tests {
     use clap::CommandFactory;
@@ -69,7 +118,7 @@ mod tests {
     }
 
     /// The commands that neither talk to an existing server nor work on its directories.
-    const WITHOUT_SERVER: [&str; 11] = [
+    const WITHOUT_SERVER: [&str; 12] = [
         "server",
         "ensemble",
         "certs",
@@ -79,6 +128,7 @@ mod tests {
         "snapshot-diff",
         "snapshot-sum",
         "quorum-dump",
+        "version",
         "man",
         "completions",
     ];

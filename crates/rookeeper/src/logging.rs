@@ -125,6 +125,11 @@ pub(crate) fn report_suppressed() {
 /// Writes what is still pending, as far as that is possible within a second.
 pub(crate) fn finish() {
     RATE_LIMIT.report(true);
+    flush();
+}
+
+/// Waits up to a second for the queued lines to be written.
+pub(crate) fn flush() {
     QUEUE.wait_until_written(FLUSH_TIMEOUT);
 }
 

@@ -28,6 +28,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
+use cli::common::hints;
 use cli::common::local::MemberConfig;
 use command::{ClosedOutput, Color, CommandError, CommandResult, eprint_colored};
 
@@ -50,7 +51,9 @@ struct Arguments {
 enum Command {
     /// Run a server.
     ///
-    /// Without arguments it serves on port 2181 and keeps its data in ./rookeeper-data.
+    /// Without arguments it serves on port 2181 and keeps its data in ./rookeeper-data. Such a
+    /// server, also with --port, has TTL znodes, and answers ruok, isro, mntr and conf to clients on
+    /// this machine. With operands, it has the defaults of Apache ZooKeeper.
     Server(serve::Arguments),
 
     /// Run an ensemble on this machine, for experiments.
@@ -113,9 +116,16 @@ enum Command {
     #[command(after_help = "Example:\n  rookeeper bench load --mix get=90,set=10")]
     Bench(bench::Command),
 
-    /// Print a script that completes subcommands and options in a shell.
+    /// Print the version.
+    #[command(after_help = "Example:\n  rookeeper version")]
+    Version,
+
+    /// Print a script that completes subcommands and options in a shell, and in bash also znodes.
     #[command(after_help = "Example:\n  source <(rookeeper completions bash)")]
     Completions(reference::Completions),
+
+    #[command(hide = true)]
+    CompletePath(cli::common::completion::CompletePath),
 
     /// Generate man pages.
     #[command(after_help = "Example:\n  rookeeper man /usr/local/share/man/man1")]
@@ -140,8 +150,16 @@ fn parse_command_line() -> ArgMatches {
     secrets::remember(&line);
     // A subcommand never prints the main help, so it does not pay for rendering it.
     let has_subcommand = line.get(1).is_some_and(|name| binary.find_subcommand(name).is_some());
-    let binary = if has_subcommand { binary } else { help::group_commands(binary) };
-    binary.try_get_matches_from(&line).unwrap_or_else(|error| secrets::exit(error, &line))
+    let binary = match has_subcommand {
+        true => help::shorten_if_asked(binary, &line[1..]),
+        false => help::group_commands(binary),
+    };
+
+    binary.try_get_matches_from(&line).unwrap_or_else(|error| {
+        let shell_usages =
+            Vec::from_iter(cli::shell::all_commands().map(cli::shell::Command::usage));
+        secrets::exit(hints::add(error, &Arguments::command(), &line, &shell_usages), &line)
+    })
 }
 
 /// True if the subcommand was given `--json`.
@@ -236,6 +254,11 @@ fn run(command: Command) -> CommandResult<ExitCode> {
         Command::Recover(command) => recover::run(&command),
         Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
         Command::Bench(command) => bench::run(command),
+        Command::Version => {
+            command::write_output(Arguments::command().render_version().as_bytes());
+            Ok(ExitCode::SUCCESS)
+        }
+        Command::CompletePath(arguments) => arguments.run(Arguments::command),
         Command::Completions(arguments) => {
             reference::completions(&arguments, &Arguments::command())
         }

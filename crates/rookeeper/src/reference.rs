@@ -32,7 +32,13 @@ pub(crate) fn completions(arguments: &Completions, all: &clap::Command) -> Comma
     // The generator panics on a write error, so it does not get stdout.
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut command, "rookeeper", &mut script);
-    write_output(&script);
+
+    let mut script = String::from_utf8_lossy(&script).into_owned();
+    if arguments.shell == clap_complete::Shell::Bash {
+        script = script.replace("complete -F _rookeeper ", "complete -F _rookeeper_with_znodes ");
+        script += cli::common::completion::BASH_FUNCTION;
+    }
+    write_output(script.as_bytes());
     Ok(ExitCode::SUCCESS)
 }
 

@@ -20,13 +20,7 @@ pub(crate) fn remember(line: &[OsString]) {
 
 /// Prints clap's error or help, and exits.
 pub(crate) fn exit(error: clap::Error, line: &[OsString]) -> ! {
-    let mut error = hide_credentials(error, line);
-    let is_option =
-        error.get(ContextKind::InvalidArg).is_some_and(|it| it.to_string().starts_with('-'));
-    if error.kind() == ErrorKind::UnknownArgument && !is_option && lacks_separator(line) {
-        let tip = "add `--` before the command to run";
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
-    }
+    let error = hide_credentials(error, line);
 
     let text = error.to_string();
     if !error.use_stderr() || secrets::hide(&text) == text {
@@ -34,16 +28,6 @@ pub(crate) fn exit(error: clap::Error, line: &[OsString]) -> ! {
     }
     command::eprint_line(text.trim_end());
     std::process::exit(error.exit_code())
-}
-
-/// True if the subcommand runs a command after `--`, and the line has none.
-fn lacks_separator(line: &[OsString]) -> bool {
-    let binary = <crate::Arguments as clap::CommandFactory>::command();
-    let subcommand = line
-        .iter()
-        .skip(1)
-        .fold(&binary, |parent, word| parent.find_subcommand(word).unwrap_or(parent));
-    subcommand.get_arguments().any(clap::Arg::is_last_set) && line.iter().all(|word| word != "--")
 }
 
 /// Hides a rejected word that may be a secret, and names its position instead. A word that could

@@ -1,11 +1,14 @@
 //! `rookeeper server`.
 
-use std::io::Write;
+mod source;
+mod summary;
+
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use cli::common::server_config::{
-    config_error, read_command_line, read_config, read_existing_config,
+    config_error, read_command_line, read_config, read_existing_config, take_config, take_option,
 };
 use command::{CommandError, CommandResult};
 use config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity};
@@ -13,6 +16,7 @@ use platform::file::save;
 use platform::process::JpsEntry;
 use server::{ExitReason, Server, ServerError, Signals};
 
+use self::source::{Form, Source, with_heap_warning};
 use crate::allocator::{purge, with_decay_thread};
 use crate::logging::Format;
 use crate::{logging, web_console};
@@ -29,13 +33,26 @@ const EXIT_SIGTERM: u8 = 143;
 /// The exit code after a failed write to the transaction log (C-012).
 const DISK_FAILED: u8 = 10;
 
+/// What takes the place of the keys that the remedies of a failed start name.
+const WITHOUT_KEYS: &str =
+    "without a zoo.cfg, --port chooses the server's port, and its data is in the current directory";
+
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   rookeeper server
+  rookeeper server --port 2182
   rookeeper server conf/zoo.cfg
   rookeeper server --temporary
   rookeeper server -Dzookeeper.4lw.commands.whitelist=ruok,mntr 2181 /var/lib/zookeeper")]
 pub(crate) struct Arguments {
+    /// The client port of a server without operands [default: 2181].
+    #[arg(long)]
+    port: Option<String>,
+
+    /// A configuration file, in place of the operand.
+    #[arg(long, value_name = "ZOO.CFG")]
+    config: Option<String>,
+
     /// Write log lines as JSON objects.
     #[arg(long)]
     log_json: bool,
@@ -78,6 +95,8 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
     let json = take_switch("--log-json") || arguments.log_json;
     let is_temporary = take_switch("--temporary") || arguments.temporary;
     let is_listed_in_jps = take_switch(JPS_SWITCH);
+    let file = take_config(arguments.config.as_deref(), &mut words)?;
+    let port = take_option("--port", "a number", arguments.port.as_deref(), &mut words)?;
 
     // The handlers come first, so that no signal leaves the folder behind.
     let mut signals = Signals::install().map_err(start_error);
@@ -92,7 +111,8 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
 
     // The configuration chooses the log's format, so it is read first.
     let temporary_dir = folder.as_ref().map(|folder| folder.path().to_owned());
-    let configure = move || configure_in(&words, temporary_dir.as_deref());
+    let source = Source { words, file, port, temporary_dir };
+    let configure = move || source.read().map_err(|error| config_error(&error));
     let read = |signals: &mut Signals| signals.during_start(move |_| configure());
     let config = match signals.as_mut().map(read) {
         Ok(Ok(Err(end))) => return Ok(exit_code(Ok(end))),
@@ -100,6 +120,9 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
         Ok(Err(error)) => Err(start_error(error)),
         Err(error) => Err(CommandError::new(&error.text)),
     };
+
+    let form = config.as_ref().map_or(Form::File, |(_, form)| *form);
+    let config = config.map(|(config, _)| config);
 
     let like_java = config.as_ref().ok().filter(|it| it.log_format == LogFormat::ZooKeeper);
     let format = match like_java {
@@ -116,7 +139,10 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
         tracing::warn!("rookeeper.logFormat has no effect with --log-json");
     }
 
-    let serve = |signals| serve(signals, config?, arguments.ready_file.as_deref(), is_temporary);
+    let is_at_terminal =
+        format == Format::Text && arguments.log_file.is_none() && std::io::stderr().is_terminal();
+    let ready_file = arguments.ready_file.as_deref();
+    let serve = |signals| serve(signals, config?, ready_file, form, is_at_terminal);
     let mut code = exit_code(signals.and_then(serve));
 
     if let Some(Err(error)) = folder.map(tempfile::TempDir::close) {
@@ -166,40 +192,32 @@ fn exit_code(end: CommandResult<ExitReason>) -> ExitCode {
 }
 
 pub(crate) fn configure(words: &[String]) -> CommandResult<ServerConfig> {
-    configure_in(words, None)
+    configure_with(words, read_config)
 }
 
 /// Like [`configure`], for a command on an existing server, which may run in another directory.
 pub(crate) fn configure_existing(words: &[String]) -> CommandResult<ServerConfig> {
-    with_heap_warning(words, read_existing_config).map_err(|error| config_error(&error))
+    configure_with(words, read_existing_config)
 }
 
-fn configure_in(words: &[String], temporary_dir: Option<&Path>) -> CommandResult<ServerConfig> {
-    let config = match temporary_dir {
-        Some(dir) => read_command_line(words).and_then(|line| ServerConfig::temporary(dir, &line)),
-        None => with_heap_warning(words, read_config),
-    };
-    config.map_err(|error| config_error(&error))
-}
-
-/// Reads the configuration, and adds the notice that depends on this process's memory limit.
-fn with_heap_warning(
+fn configure_with(
     words: &[String],
     read: fn(&CommandLine) -> Result<ServerConfig, ConfigError>,
-) -> Result<ServerConfig, ConfigError> {
-    let line = read_command_line(words)?;
-    let mut config = read(&line)?;
-    config.notices.extend(config.heap_limit_warning(&line, server::has_memory_limit));
-    Ok(config)
+) -> CommandResult<ServerConfig> {
+    let config =
+        read_command_line(words).and_then(|line| Ok(with_heap_warning(read(&line)?, &line)));
+    config.map_err(|error| config_error(&error))
 }
 
 fn serve(
     mut signals: Signals,
     config: ServerConfig,
     ready_file: Option<&Path>,
-    is_temporary: bool,
+    form: Form,
+    is_at_terminal: bool,
 ) -> CommandResult<ExitReason> {
-    let started = signals.during_start(move |defer_signals| start(&config, defer_signals));
+    let start = move |defer_signals: &dyn Fn()| start(&config, form, is_at_terminal, defer_signals);
+    let started = signals.during_start(start);
     match started.map_err(start_error)? {
         Ok(started) => {
             let (server, addresses) = started?;
@@ -209,7 +227,7 @@ fn serve(
                 tracing::warn!(path = %path.display(), %error, "failed to create the ready file");
             }
 
-            if is_temporary {
+            if form == Form::Temporary {
                 signals.end_with_input().map_err(start_error)?;
                 // A parent that does not read the address may use the ready file.
                 let _ = writeln!(std::io::stdout(), "{}", server.address());
@@ -224,7 +242,12 @@ fn serve(
 }
 
 /// Returns the server, and the text of its ready file.
-fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Server, String)> {
+fn start(
+    config: &ServerConfig,
+    form: Form,
+    is_at_terminal: bool,
+    before_serving: &dyn Fn(),
+) -> CommandResult<(Server, String)> {
     for notice in &config.notices {
         match notice.severity {
             Severity::Note => tracing::info!("{}", notice.text),
@@ -237,7 +260,11 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
     }
 
     server::set_memory_purge(purge);
-    let server = Server::start(config, before_serving).map_err(start_error)?;
+    let server = Server::start(config, before_serving).map_err(|error| {
+        let error = start_error(error);
+        let names_key = ["clientPort", "dataDir"].iter().any(|key| error.text.contains(key));
+        if form == Form::Plain && names_key { error.with_line(WITHOUT_KEYS) } else { error }
+    })?;
 
     let version = server::version::full_version();
     let address = server.address();
@@ -252,15 +279,16 @@ fn start(config: &ServerConfig, before_serving: &dyn Fn()) -> CommandResult<(Ser
         ),
     }
 
-    let admin = config.http.admin.as_ref().zip(server.admin_address());
-    let console = config.http.console.as_ref();
-    let is_development =
-        config.access.trusts_loopback() && console.is_some_and(|it| it.is_for_development);
-    let files = is_development.then(|| web_console::history_files(config.dirs.options(), None));
-    let console = console.and_then(|it| web_console::start_in_server(it, address, admin, files));
+    let console = web_console::start_in_server(config, &server);
 
-    tracing::info!("Server environment:zookeeper.version={version}");
-    logging::ready_lines::log(config, address, server.admin_address());
+    // A script for Java passes operands, and may run in a container with a terminal.
+    if !(is_at_terminal && form == Form::Plain) {
+        tracing::info!("Server environment:zookeeper.version={version}");
+        logging::ready_lines::log(config, address, server.admin_address());
+    }
+    if is_at_terminal && matches!(form, Form::Plain | Form::PortAndDirectory) {
+        summary::print(address, console, &config.dirs.data_dir);
+    }
 
     let ports = [
         ("client", config.listen.has_plain_port.then_some(address)),

@@ -83,14 +83,16 @@ fn a_rejected_option_does_not_repeat_a_password() {
         "rookeeper backup --url http://ann:hunter2@$CLOSED backup.tar",
     ] {
         let stderr = workspace.run(script, 2).stderr;
-        assert!(stderr.contains("(hidden)") && !stderr.contains("hunter2"), "{script}: {stderr}");
+        let is_hidden = stderr.contains("(hidden)") || stderr.contains("is one too many");
+        assert!(is_hidden && !stderr.contains("hunter2"), "{script}: {stderr}");
     }
 }
 
 #[test]
 fn a_word_after_a_secret_key_is_not_repeated() {
     let script = "rookeeper get /x -D zookeeper.ssl.keyStore.password hunter2";
-    Workspace::without_server().expect(script, 2, "'(hidden)'");
+    let stderr = Workspace::without_server().run(script, 2).stderr;
+    assert!(stderr.contains("`-D NAME=VALUE`") && !stderr.contains("hunter2"), "{stderr}");
 }
 
 /// A unit test covers the values that clap rejects, for every option.

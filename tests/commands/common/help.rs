@@ -38,6 +38,18 @@ fn each_way_to_the_main_help_shows_the_groups() {
 }
 
 #[test]
+fn the_help_of_a_command_begins_with_its_examples_and_only_names_the_options_of_tls() {
+    let workspace = Workspace::without_server();
+    let short = workspace.stdout("rookeeper get --help");
+
+    assert!(short.lines().count() <= 36, "{short}");
+    assert!(short.find("Examples:").unwrap() < short.find("Arguments:").unwrap(), "{short}");
+    assert!(short.contains("without an added newline") && short.contains("--keytab"), "{short}");
+    assert!(short.contains("`rookeeper help get`") && !short.contains("Kerberos"), "{short}");
+    assert!(workspace.stdout("rookeeper help get").contains("Kerberos"));
+}
+
+#[test]
 fn the_shell_explains_a_command_without_a_server() {
     let workspace = Workspace::without_server();
     for words in ["help create", "create --help"] {

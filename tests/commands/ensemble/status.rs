@@ -110,7 +110,9 @@ fn a_standalone_server_is_healthy_and_a_closed_port_is_not() {
     let workspace = Workspace::new();
     let table = workspace.stdout("rookeeper status --timeout 30");
     assert!(table.starts_with("ID  ADDRESS") && table.contains(" standalone  0x0 "), "{table}");
-    assert!(table.ends_with(" goes back to zxid 0x0\nhealthy: 1 of 1 serving\n"), "{table}");
+    assert!(table.ends_with("\n\nhealthy: 1 of 1 serving\n"), "{table}");
+    let report = workspace.json("rookeeper status --timeout 30 --json", 0);
+    assert_eq!(report["members"][0]["history"]["zxid"], "0x0");
     assert!(
         workspace
             .run("rookeeper status --server $CLOSED", 125)

@@ -156,7 +156,7 @@ fn a_failed_connection_is_reported_before_the_command_gives_up() -> Result<()> {
 fn refused_credentials_are_named() -> Result<()> {
     let server = start()?;
     let (output, code) = run(&server, &words("count /n --auth unknown:x"))?;
-    ensure!(output.contains("refused the credentials"), "{output}");
+    ensure!(output.contains("rejected the credentials"), "{output}");
     expect("exit code", &code, &Some(125))
 }
 

@@ -1,94 +1,28 @@
 //! Rookeeper's shell on a terminal: completion, history and line editing.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{Read, Write};
-use std::os::unix::ffi::OsStrExt;
-use std::process::Child;
-use std::sync::mpsc::{self, Receiver};
-use std::thread;
-use std::time::Duration;
+use std::fs;
+use std::io::Write;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use harness::client::Session;
-use harness::{Runner, Server, wait_until};
+use harness::{Server, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
-use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use wire::CreateMode;
 
-/// Limit on waiting for output.
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::common::terminal::{TIMEOUT, Terminal};
 
-/// A shell that runs on a pseudoterminal.
-struct Terminal {
-    keyboard: File,
-    screen: Receiver<Vec<u8>>,
-    /// Output that no expectation has consumed yet.
-    unmatched: String,
-    shell: Child,
-}
-
-impl Terminal {
-    /// Starts the shell and waits for its first prompt.
-    fn open(server: &Server, home: &std::path::Path) -> Result<Terminal> {
-        let mut terminal = Terminal::run(&["shell", "-server", &server.addr().to_string()], home)?;
-        terminal.send_and_expect("", "(CONNECTED) 0] ")?;
-        Ok(terminal)
-    }
-
-    fn run(arguments: &[&str], home: &std::path::Path) -> Result<Terminal> {
-        let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
-        grantpt(&controller)?;
-        unlockpt(&controller)?;
-        let name = ptsname(&controller, Vec::new())?;
-        let path = std::ffi::OsStr::from_bytes(name.as_bytes());
-        let terminal = || OpenOptions::new().read(true).write(true).open(path);
-        let mut shell = Runner::rookeeper();
-        shell.args(arguments);
-        shell.env("TERM", "xterm").env("HOME", home);
-        shell.env("EDITOR", format!("sh {}", home.join("editor").display()));
-        let shell = shell.stdin(terminal()?).stdout(terminal()?).stderr(terminal()?).spawn()?;
-        let keyboard = File::from(controller);
-        let mut output = keyboard.try_clone()?;
-        let (shown, screen) = mpsc::channel();
-        thread::spawn(move || {
-            let mut bytes = [0; 4096];
-            // The read fails once no process has the terminal open.
-            while let Ok(count @ 1..) = output.read(&mut bytes) {
-                if shown.send(bytes[..count].to_vec()).is_err() {
-                    break;
-                }
-            }
-        });
-        Ok(Terminal { keyboard, screen, unmatched: String::new(), shell })
-    }
-
-    /// Types `keys`, then waits for `expected` in the output after the previous match.
-    fn send_and_expect(&mut self, keys: &str, expected: &str) -> Result<()> {
-        self.keyboard.write_all(keys.as_bytes())?;
-        loop {
-            if let Some(offset) = self.unmatched.find(expected) {
-                self.unmatched.drain(..offset + expected.len());
-                return Ok(());
-            }
-            let more = self.screen.recv_timeout(TIMEOUT);
-            let more = more.with_context(|| format!("{keys:?}: {:?}", self.unmatched))?;
-            self.unmatched += &String::from_utf8_lossy(&more);
-        }
-    }
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        // The shell may already have exited.
-        let _ = self.shell.kill();
-        let _ = self.shell.wait();
-    }
+/// Starts the shell and waits for its first prompt.
+fn open(server: &Server) -> Result<Terminal> {
+    let address = server.addr().to_string();
+    let mut terminal = Terminal::run(&["shell", "-server", &address], server.folder())?;
+    terminal.send_and_expect("", "(CONNECTED) 0] ")?;
+    Ok(terminal)
 }
 
 #[test]
 fn completion_and_history_work() -> Result<()> {
     let server = super::session::start()?;
-    let mut terminal = Terminal::open(&server, server.folder())?;
+    let mut terminal = open(&server)?;
     terminal.send_and_expect("printwatches off\r", "1] ")?;
     terminal.send_and_expect("crea\t/first-of-all hello\r", "Created /first-of-all")?;
     terminal.send_and_expect("", "2] ")?;
@@ -100,13 +34,15 @@ fn completion_and_history_work() -> Result<()> {
         "Node already exists: /first-of-all",
     )?;
     terminal.send_and_expect("", "4] ")?;
-    terminal.send_and_expect("nonsense\r", "Command not found")?;
+    let shown = terminal.send_and_expect("lss /\r", "Command not found: lss")?;
+    ensure!(!shown.contains("setquota"), "the usage buries the hint: {shown}");
+    terminal.send_and_expect("", "Did you mean `ls`?")?;
     terminal.send_and_expect("", "5] ")?;
     // Ctrl-C cancels the line, and Ctrl-D exits the shell.
     terminal.send_and_expect("get \x03", "5] ")?;
     terminal.keyboard.write_all(b"\x04")?;
-    wait_until("the shell exits", TIMEOUT, || Ok(terminal.shell.try_wait()?.is_some()))?;
-    let status = terminal.shell.wait()?;
+    wait_until("the shell exits", TIMEOUT, || Ok(terminal.process.try_wait()?.is_some()))?;
+    let status = terminal.process.wait()?;
     ensure!(status.code() == Some(127), "{status}: the last command was not found");
     let history = std::fs::read_to_string(server.folder().join(".rookeeper_history"))?;
     ensure!(history.contains("get /first-of-all"), "{history}");
@@ -118,7 +54,7 @@ fn watch_event_preserves_the_input_line() -> Result<()> {
     let server = super::session::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"one", CreateMode::Persistent)?;
-    let mut terminal = Terminal::open(&server, server.folder())?;
+    let mut terminal = open(&server)?;
     terminal.send_and_expect("get -w /app\r", "1] ")?;
     // Move the cursor before the last letter.
     terminal.send_and_expect("set /app thre\x1b[D", "thre")?;
@@ -156,7 +92,7 @@ fn watch_and_edit_commands_work() -> Result<()> {
     let server = super::session::start()?;
     let mut others = Session::open(server.addr(), 30_000)?;
     others.create("/app", b"one", CreateMode::Persistent)?;
-    let mut terminal = Terminal::open(&server, server.folder())?;
+    let mut terminal = open(&server)?;
     terminal
         .send_and_expect("watch /app\r", "watching all changes under /app; press Ctrl-C to stop")?;
     others.create("/app/db", b"", CreateMode::Persistent)?;
@@ -164,7 +100,7 @@ fn watch_and_edit_commands_work() -> Result<()> {
     others.set_data("/app", b"two")?;
     terminal.send_and_expect("", "DataChanged /app")?;
     // This is not the shell's controlling terminal, so Ctrl-C would not signal it.
-    kill_process(Pid::from_child(&terminal.shell), Signal::INT)?;
+    kill_process(Pid::from_child(&terminal.process), Signal::INT)?;
     terminal.send_and_expect("", "1] ")?;
     // A script replaces the editor.
     let editor = server.folder().join("editor");
@@ -195,7 +131,7 @@ fn each_pasted_line_runs() -> Result<()> {
     // The lines exceed the editor's buffer and the terminal's.
     for (parent, start, end) in [("/plain", "", ""), ("/bracketed", "\x1b[200~", "\x1b[201~")] {
         let lines: String = (1..=300).map(|n| format!("create {parent}/{n} é\r")).collect();
-        let mut terminal = Terminal::open(&server, server.folder())?;
+        let mut terminal = open(&server)?;
         terminal.send_and_expect(&format!("{start}create {parent}\r{lines}{end}"), " 301] ")?;
         ensure!(others.children(parent, false)?.len() == 300, "{parent}");
     }
@@ -205,12 +141,13 @@ fn each_pasted_line_runs() -> Result<()> {
 #[test]
 fn a_pasted_tab_completes_nothing() -> Result<()> {
     let server = super::session::start()?;
-    let mut terminal = Terminal::open(&server, server.folder())?;
+    let mut terminal = open(&server)?;
     terminal.send_and_expect("\x1b[200~\tcreate /tab\tvalue\r\x1b[201~", "Created /tab\r")?;
 
     // After the paste, the key completes again.
     terminal.send_and_expect("", "1] ")?;
-    terminal.send_and_expect("get /ta\t\r", "value")
+    terminal.send_and_expect("get /ta\t\r", "value")?;
+    Ok(())
 }
 
 #[test]

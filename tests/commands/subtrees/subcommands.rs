@@ -56,7 +56,7 @@ fn failures_have_the_exit_codes_of_the_other_subcommands() {
         ("export /app", 1, "no permission to read 1 znodes"),
         ("tree /missing", 1, "rookeeper: Node does not exist: /missing"),
         ("tree / --auth unknown:x", 1, "rejected the credentials"),
-        ("tree app", 2, "<PATH>"),
+        ("tree app", 2, "[PATH]"),
         ("tree -L deep /", 2, "<DEPTH>"),
         ("cp /app", 2, "<TARGET>"),
         ("cp --counters --no-counters /app /copy", 2, "only one of"),

@@ -38,7 +38,7 @@ fn a_failure_prints_only_on_stderr() {
         ("get --json /missing", 1, "/missing: the znode does not exist"),
         ("set /missing x", 1, "rookeeper create"),
         ("set -v 7 /a/b x", 1, "does not match the expected version"),
-        ("set /a/b two words", 2, "argument 4 is not shown"),
+        ("set /a/b two words", 2, "argument 4 is one too many"),
         ("set /a/b < large", 125, "2097152 bytes"),
         ("create /a/b x", 1, "already exists"),
         ("create /x/y", 1, "-p creates parents"),

@@ -4,10 +4,14 @@
 //! - `local`, `server_config`, `owner`: find the server on this machine, and act as its user.
 //! - `runtime`, `session`, `sync`: the event loop, and the session of a command.
 //! - `input`, `output`, `dump`: files to read, results as text or JSON, and progress.
+//! - `duration`, `hints/`, `completion`: the units of options, wrong guesses, and the Tab key.
 
 pub mod admin_port;
+pub mod completion;
 pub mod connection;
 pub(crate) mod dump;
+pub mod duration;
+pub mod hints;
 pub(crate) mod input;
 pub mod local;
 pub(crate) mod members;

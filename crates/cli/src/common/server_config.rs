@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use command::{CommandError, CommandResult};
-use config::{CommandLine, ConfigError, ServerConfig, SystemEnv};
+use config::{CommandLine, ConfigError, ServerConfig, SystemEnv, USUAL_PORT};
 use storage::DirectoryOptions;
 
 use crate::common::connection::jvm_variable;
@@ -57,15 +57,22 @@ pub fn read_command_line(words: &[String]) -> Result<CommandLine, ConfigError> {
 
 /// Reads the configuration of a server that starts in the current directory.
 pub fn read_config(line: &CommandLine) -> Result<ServerConfig, ConfigError> {
-    let machine = SystemEnv::current().map_err(|error| {
-        ConfigError::Usage(format!("the working directory cannot be used: {error}"))
-    })?;
-
     if line.operands.is_empty() {
-        ServerConfig::default_for(Path::new(DEFAULT_DATA_DIR), line, &machine)
+        read_default_config(USUAL_PORT, line)
     } else {
-        ServerConfig::from_args(line, &machine)
+        ServerConfig::from_args(line, &this_machine()?)
     }
+}
+
+/// Like [`read_config`], for a server without operands that serves on `port`.
+pub fn read_default_config(port: u16, line: &CommandLine) -> Result<ServerConfig, ConfigError> {
+    ServerConfig::default_for(Path::new(DEFAULT_DATA_DIR), port, line, &this_machine()?)
+}
+
+fn this_machine() -> Result<SystemEnv, ConfigError> {
+    SystemEnv::current().map_err(|error| {
+        ConfigError::Usage(format!("the working directory cannot be used: {error}"))
+    })
 }
 
 /// Like [`read_config`], for an existing server, which may run in another directory.
@@ -88,19 +95,29 @@ pub fn config_error(error: &ConfigError) -> CommandError {
     CommandError::new(error).with_exit_code(error.exit_code())
 }
 
-/// The value of `--config`: `parsed`, or else removed from the trailing `words`, in which clap
-/// looks for no options.
+/// The value of `--config`, as [`take_option`] finds it.
 pub fn take_config(parsed: Option<&str>, words: &mut Vec<String>) -> CommandResult<Option<String>> {
-    let found = words.iter().position(|it| it == "--config" || it.starts_with("--config="));
+    take_option("--config", "the path of a zoo.cfg", parsed, words)
+}
+
+/// The value of the option `name`: `parsed`, or else removed from the trailing `words`, in which
+/// clap looks for no options. `wanted` describes the value.
+pub fn take_option(
+    name: &str,
+    wanted: &str,
+    parsed: Option<&str>,
+    words: &mut Vec<String>,
+) -> CommandResult<Option<String>> {
+    let found = words.iter().position(|word| word.split('=').next() == Some(name));
     let Some(at) = found else { return Ok(parsed.map(str::to_owned)) };
     if parsed.is_some() {
-        return Err(CommandError::usage("--config is given twice"));
+        return Err(CommandError::usage(format!("{name} is given twice")));
     }
 
     let option = words.remove(at);
-    match option.strip_prefix("--config=") {
-        Some(file) => Ok(Some(file.to_owned())),
+    match option.split_once('=') {
+        Some((_, value)) => Ok(Some(value.to_owned())),
         None if at < words.len() => Ok(Some(words.remove(at))),
-        None => Err(CommandError::usage("--config needs the path of a zoo.cfg")),
+        None => Err(CommandError::usage(format!("{name} needs {wanted}"))),
     }
 }

@@ -9,6 +9,7 @@ use rookeeper_client::{Client, ClientBuilder, State, validate_path};
 use super::connection::{
     ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection, explain_oversized_reply,
 };
+use super::hints::values::{self, REJECTED_CREDENTIALS};
 use super::runtime::run_client;
 
 /// The defaults of a client that keeps trying: its session timeout, as in `zkCli.sh`, and how long
@@ -23,7 +24,7 @@ pub(crate) struct Options {
     #[arg(long)]
     pub(crate) json: bool,
 
-    #[command(flatten, next_help_heading = "Connection")]
+    #[command(flatten)]
     pub(crate) connection: ConnectionOptions,
 }
 
@@ -65,9 +66,7 @@ pub(crate) fn start_client(
 pub(crate) fn explain_session_error(client: &Client, error: CommandError) -> CommandError {
     if client.status().state == State::AuthFailed {
         let cause = client.last_connect_error();
-        return CommandError::new(
-            cause.as_deref().unwrap_or("the server rejected the credentials"),
-        );
+        return CommandError::new(cause.as_deref().unwrap_or(REJECTED_CREDENTIALS));
     }
     explain_oversized_reply(client).map_or(error, CommandError::unavailable)
 }
@@ -95,7 +94,7 @@ pub(crate) async fn open_session(options: &ConnectionOptions) -> CommandResult<C
     };
 
     tokio::time::timeout(timeout, opening).await.map_err(|_| {
-        let seconds = timeout.as_secs();
+        let seconds = timeout.as_secs_f64();
         let cause = client.last_connect_error().map(|it| format!("; {it}")).unwrap_or_default();
         CommandError::unavailable(format!(
             "no session from {} within {seconds} s{cause}",
@@ -106,5 +105,9 @@ pub(crate) async fn open_session(options: &ConnectionOptions) -> CommandResult<C
 }
 
 pub(crate) fn parse_path(text: &str) -> Result<String, String> {
-    validate_path(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
+    match (validate_path(text), values::for_path(text)) {
+        (Ok(()), _) => Ok(text.to_owned()),
+        (Err(error), Some(hint)) => Err(format!("{error}; {hint}")),
+        (Err(error), None) => Err(error.to_string()),
+    }
 }

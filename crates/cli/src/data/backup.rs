@@ -57,7 +57,7 @@ pub struct Arguments {
     #[arg(long)]
     overwrite: bool,
 
-    #[command(flatten, next_help_heading = "Connection")]
+    #[command(flatten)]
     connection: ConnectionOptions,
 }
 

@@ -42,7 +42,7 @@ pub struct Arguments {
     #[command(flatten, next_help_heading = "Source")]
     source: SourceOptions,
 
-    #[command(flatten, next_help_heading = "Connection")]
+    #[command(flatten)]
     connection: ConnectionOptions,
 }
 

@@ -5,11 +5,15 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use command::{CommandError, CommandResult, eprint_line, outln};
+use command::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
+use config::limits_file::LimitRule;
 use config::{LimitsPlace, ServerConfig, limits_file};
 use platform::file::{self, NewFile};
 use platform::host::{effective_uid, name_of_user};
+use serde_json::{Value, json};
 use storage::DataDirectory;
+
+use crate::common::output::CommandOutput;
 
 /// How long a running server may take to load the file.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(10);
@@ -30,6 +34,10 @@ pub struct Arguments {
     /// The member's zoo.cfg [default: the server of `rookeeper server` in this directory].
     #[arg(long, value_name = "ZOO.CFG", global = true)]
     config: Option<String>,
+
+    /// Print the rules as JSON. After a change, print those that remain.
+    #[arg(long, global = true)]
+    json: bool,
 }
 
 #[derive(clap::Subcommand)]
@@ -71,7 +79,7 @@ impl Arguments {
     }
 }
 
-fn list_or_change(Arguments { action, config }: &Arguments) -> CommandResult {
+fn list_or_change(Arguments { action, config, json }: &Arguments) -> CommandResult {
     let config = crate::common::server_config::configure_existing(config.as_slice())?;
     if !config.dirs.data_dir.is_dir() {
         let text = format!("{} does not exist", config.dirs.data_dir.display());
@@ -93,7 +101,10 @@ fn list_or_change(Arguments { action, config }: &Arguments) -> CommandResult {
         Some(Action::Remove { name }) => (name, None, "removed"),
         None => {
             let rules = limits_file::parse(&old).map_err(in_file)?;
-            rules.iter().for_each(|rule| outln!("{}", limits_file::format_rule(rule)));
+            list(&rules).print(*json);
+            if rules.is_empty() {
+                eprint_if_terminal("no rules; `rookeeper limits set --help` shows how to add one");
+            }
             return Ok(());
         }
     };
@@ -102,13 +113,14 @@ fn list_or_change(Arguments { action, config }: &Arguments) -> CommandResult {
         .map_err(|it| in_file(it).advise("nothing was changed"))?;
     write(&place, &text).map_err(|error| in_file(error.to_string()))?;
     wait_until_loaded(&config, &place, &text).map_err(|error| in_file(error.into()))?;
-    outln!("{done} the rule {name} in {}", place.path.display());
 
-    // A rule with a forgotten selector is valid, and limits everyone.
     let rules = limits_file::parse(text.as_bytes()).map_err(in_file)?;
+    let mut lines = vec![format!("{done} the rule {name} in {}", place.path.display())];
+    // A rule with a forgotten selector is valid, and limits everyone.
     if let Some(rule) = rules.iter().find(|rule| rule.name == *name) {
-        outln!("it selects {}", limits_file::describe_selection(rule));
+        lines.push(format!("it selects {}", limits_file::describe_selection(rule)));
     }
+    CommandOutput { lines, ..list(&rules) }.print(*json);
 
     if let Some(ensemble) = &config.ensemble {
         let others =
@@ -122,6 +134,31 @@ fn list_or_change(Arguments { action, config }: &Arguments) -> CommandResult {
         }
     }
     Ok(())
+}
+
+fn list(rules: &[LimitRule]) -> CommandOutput {
+    CommandOutput::list(rules.iter().map(|rule| (limits_file::format_rule(rule), rule_json(rule))))
+}
+
+/// The keys are the words of the file, in the plural for a selector.
+fn rule_json(rule: &LimitRule) -> Value {
+    let identities = rule.identities.iter().map(|(scheme, name)| format!("{scheme}:{name}"));
+    json!({
+        "name": rule.name,
+        "identities": Vec::from_iter(identities),
+        "addresses": Vec::from_iter(rule.addresses.iter().map(|it| it.trunc().to_string())),
+        "sessionIds": Vec::from_iter(rule.session_ids.iter().map(ToString::to_string)),
+        "paths": rule.paths,
+        "per": limits_file::scope_name(rule),
+        "requestsPerSecond": rule.requests_per_second,
+        "bytesPerSecond": rule.bytes_per_second,
+        "watches": rule.watches,
+        "ephemerals": rule.ephemerals,
+        "sessions": rule.sessions,
+        "deny": rule.denies,
+        "exempt": rule.exempts,
+        "reportOnly": rule.is_report_only,
+    })
 }
 
 /// The server takes an empty file for a failed write, so the file does not show the rules in force.

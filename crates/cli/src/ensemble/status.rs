@@ -69,9 +69,9 @@ impl Status {
 
         let mut rows = inspector.survey_anew(&members).await;
         inspector.find_divergences(&rows, Probe::UnlessEqual).await.mark(&mut rows);
-        inspector.find_history_starts(&mut rows).await;
         let (health, exit_code) = assess(&rows, members.is_complete);
         if self.options.json {
+            inspector.find_history_starts(&mut rows).await;
             CommandOutput::json_only(json!({ "health": health, "members": rows })).print(true);
         } else {
             write_output(report(&rows, health, members.is_complete).as_bytes());
@@ -96,15 +96,6 @@ fn cells(row: &Row) -> [String; 8] {
         cell(row.srvr.connections),
         cell(row.srvr.znodes),
     ]
-}
-
-fn describe_history(row: &Row) -> Option<String> {
-    let start = row.history.as_ref()?;
-    let [_, address, ..] = cells(row);
-    // The time is rounded up, so that the history covers it.
-    let show = |ms: i64| format!("{}, ", command::dates::plain(ms.saturating_add(999)));
-    let time = start.time_ms.map(show).unwrap_or_default();
-    Some(format!("history on {address} goes back to {time}zxid {}\n", start.zxid))
 }
 
 /// True in a pod of the Helm chart, which sets these variables.
@@ -150,7 +141,6 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
     }
     text += "\n";
 
-    text.extend(rows.iter().filter_map(describe_history));
     for row in rows {
         for error in describe_problems(row) {
             let [id, address, ..] = cells(row);

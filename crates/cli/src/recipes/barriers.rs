@@ -1,12 +1,14 @@
 //! `rookeeper barrier`.
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use rookeeper_recipes::{Barrier, DoubleBarrier};
 
 use super::child::{ChildIo, run_unconditionally};
 use super::context::{CommandContext, RecipeCommand};
 use super::{Connection, Outcome, TIMED_OUT, default_id, to_message};
+use crate::common::duration;
 
 /// Block processes until a barrier is removed, or until all have arrived.
 #[derive(clap::Subcommand)]
@@ -55,8 +57,8 @@ pub struct Wait {
     place: BarrierPath,
 
     /// Seconds to wait; 0 only checks. Exits with 124 if the barrier is still set.
-    #[arg(long, value_name = "SECONDS")]
-    wait: Option<u64>,
+    #[arg(long, value_name = "SECONDS", value_parser = duration::parse)]
+    wait: Option<Duration>,
 }
 
 #[derive(clap::Args)]
@@ -99,7 +101,7 @@ impl RecipeCommand for Command {
         &place.connection
     }
 
-    fn wait_secs(&self) -> Option<u64> {
+    fn wait(&self) -> Option<Duration> {
         match self {
             Command::Wait(wait) => wait.wait,
             _ => None,

@@ -7,10 +7,11 @@ use std::{fs, io};
 use command::{eprint_if_terminal, escape_on_terminal, print_line};
 use rookeeper_client::Zxid;
 use rookeeper_recipes::{Configuration, Error, SettingChange, Settings};
+use serde_json::{Value, json};
 
 use super::child::{ChildIo, run_unconditionally};
 use super::context::{CommandContext, RecipeCommand};
-use super::output::{report, row};
+use super::output::{Printer, report};
 use super::settings_file::{self, Format};
 use super::{ABSENT, Connection, Outcome, input, message_with_size_hint, to_message};
 
@@ -88,6 +89,9 @@ pub struct Get {
     /// Print the line `# version N` first, for use with --if-version.
     #[arg(long, conflicts_with = "key")]
     with_version: bool,
+
+    #[command(flatten)]
+    printer: Printer,
 }
 
 impl Get {
@@ -100,6 +104,10 @@ impl Get {
         }
 
         let Some(key) = &self.key else {
+            if self.printer.json {
+                self.printer.print(&[], &settings_json(&settings));
+                return Ok(0);
+            }
             if self.with_version {
                 print_line(&format!("# version {}", settings.version().0));
             }
@@ -111,7 +119,10 @@ impl Get {
             report(&format!("{} has no setting {key}", self.target.application));
             return Ok(ABSENT);
         };
-        print_line(&escape_on_terminal(value));
+        match self.printer.json {
+            true => self.printer.print(&[], &json!({ "key": key, "value": value })),
+            false => print_line(&escape_on_terminal(value)),
+        }
         Ok(0)
     }
 }
@@ -201,6 +212,7 @@ impl Set {
 }
 
 #[derive(clap::Args)]
+#[command(mut_arg("json", |arg| arg.conflicts_with("command")))]
 pub struct Watch {
     #[command(flatten)]
     target: Target,
@@ -208,6 +220,9 @@ pub struct Watch {
     /// Cache the settings in this file, and use it if no server answers at startup.
     #[arg(long = "cache-file", alias = "keep", value_name = "FILE")]
     keep: Option<PathBuf>,
+
+    #[command(flatten)]
+    printer: Printer,
 
     /// Run this command after each change, with all settings on stdin.
     #[arg(last = true, value_name = "COMMAND")]
@@ -226,7 +241,9 @@ impl Watch {
                 report(&format!("cannot update the cache file {}: {why}", file.display()));
             }
 
-            if self.command.is_empty() {
+            if self.printer.json {
+                self.printer.print(&[], &settings_json(&settings));
+            } else if self.command.is_empty() {
                 print_settings(&settings);
                 print_line("");
             } else {
@@ -264,6 +281,9 @@ pub struct Apply {
     prune: bool,
 
     #[command(flatten)]
+    printer: Printer,
+
+    #[command(flatten)]
     basis: VersionCheck,
 }
 
@@ -290,19 +310,19 @@ impl Apply {
         let configuration = self.basis.apply_to(configuration);
         let changes =
             configuration.apply(self.target.single_profile()?, &settings, self.prune).await;
-        publish_outcome(changes.map(|changes| print_changes(&changes)), bytes.len())
+        publish_outcome(changes.map(|changes| print_changes(&changes, self.printer)), bytes.len())
     }
 }
 
 /// Values are left out, because they may be secrets and this output often goes to a log.
-fn print_changes(changes: &[SettingChange]) {
+fn print_changes(changes: &[SettingChange], printer: Printer) {
     for change in changes {
-        let mark = match change {
-            SettingChange { old: None, .. } => "+",
-            SettingChange { new: None, .. } => "-",
-            SettingChange { .. } => "~",
+        let (mark, name) = match change {
+            SettingChange { old: None, .. } => ("+", "added"),
+            SettingChange { new: None, .. } => ("-", "deleted"),
+            SettingChange { .. } => ("~", "changed"),
         };
-        print_line(&row(&[mark, &change.key]));
+        printer.print(&[mark, &change.key], &json!({ "change": name, "key": change.key }));
     }
     if changes.is_empty() {
         eprint_if_terminal("no changes");
@@ -311,6 +331,10 @@ fn print_changes(changes: &[SettingChange]) {
 
 async fn read(file: &Path) -> io::Result<Vec<u8>> {
     if file == Path::new("-") { input::read_all().await } else { fs::read(file) }
+}
+
+fn settings_json(settings: &Settings) -> Value {
+    json!({ "version": settings.version().0, "settings": settings.all() })
 }
 
 fn print_settings(settings: &Settings) {

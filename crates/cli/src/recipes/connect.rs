@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep_until};
 use super::context::{DISCONNECT_NOTICE_DELAY, with_notice};
 use super::output::report;
 use crate::common::connection::{ConnectProblem, ConnectionOptions, TIMEOUT, diagnose_connection};
+use crate::common::hints::values::{REJECTED_CREDENTIALS, check_servers};
 
 /// How long a command waits for its first connection, unless it has `--wait`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -17,12 +18,13 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 /// Opens the session. With `is_optional`, returns at once and connects in the background.
 pub(super) async fn connect(
     options: &ConnectionOptions,
-    wait_secs: Option<u64>,
+    wait: Option<Duration>,
     is_optional: bool,
 ) -> Result<Sessions, String> {
     let started = Instant::now();
     let server = &options.server;
     let invalid = |error| format!("{server}: {error}");
+    check_servers(server).map_err(|hint| format!("invalid --server: {hint}"))?;
     let session_timeout = options.timeout.unwrap_or(TIMEOUT);
     let builder = options.settings.connect_to(server).session_timeout(session_timeout);
 
@@ -30,7 +32,7 @@ pub(super) async fn connect(
     let servers = if is_optional { builder.servers() } else { builder.find_servers() };
     let servers = servers.map_err(invalid)?;
 
-    let wait = wait_secs.map_or(CONNECT_TIMEOUT, |it| Duration::from_secs(it.max(1)));
+    let wait = wait.map_or(CONNECT_TIMEOUT, |it| it.max(Duration::from_secs(1)));
     let timeout = wait.max(time_to_try_all(servers.len().max(1), session_timeout));
     let sessions = Sessions::start(builder.connect_timeout(timeout)).map_err(invalid)?;
 
@@ -91,7 +93,7 @@ async fn wait_until_connected(
         Some(last_error) => last_error.trim_start_matches(&format!("{server}: ")).to_owned(),
         None => "no answer".to_owned(),
     };
-    let seconds = timeout.as_secs();
+    let seconds = timeout.as_secs_f64();
 
     let connected = async {
         client.status_watch().wait_for(|it| it.state == State::Connected).await;
@@ -110,11 +112,9 @@ async fn wait_until_connected(
     };
 
     match tokio::time::timeout(timeout, with_notice(connected, notice)).await {
-        Ok(_) if client.status().state == State::AuthFailed => {
-            Err(client.last_connect_error().unwrap_or_else(|| {
-                format!("{server} refused the credentials; check --auth or ROOKEEPER_AUTH")
-            }))
-        }
+        Ok(_) if client.status().state == State::AuthFailed => Err(client
+            .last_connect_error()
+            .unwrap_or_else(|| format!("{server}: {REJECTED_CREDENTIALS}"))),
         Ok(Err(error)) if client.status().state.is_terminal() => Err(format!("{server}: {error}")),
         Ok(_) => Ok(()),
         Err(_) => Err(format!(

@@ -50,7 +50,7 @@ pub(super) trait RecipeCommand: Sized {
     }
 
     /// The value of `--wait`, which also limits the wait for the first connection.
-    fn wait_secs(&self) -> Option<u64> {
+    fn wait(&self) -> Option<Duration> {
         None
     }
 
@@ -104,7 +104,7 @@ async fn run_subcommand(subcommand: &impl RecipeCommand, has_sigint: &Cell<bool>
     let mut signals = JobSignals::listen().map_err(to_message)?;
     let Connection { options: connection, acl } = subcommand.connection();
 
-    let connecting = connect(connection, subcommand.wait_secs(), subcommand.can_start_offline());
+    let connecting = connect(connection, subcommand.wait(), subcommand.can_start_offline());
     let sessions = tokio::select! {
         sessions = connecting => sessions?,
         code = wait_for_fatal_signal(&mut signals, has_sigint, |_| false) => return Ok(code),
@@ -210,18 +210,18 @@ impl CommandContext {
         child.is_some()
     }
 
-    /// Waits for `awaited` for up to `seconds`, or without a limit if that is `None`. With 0, runs
+    /// Waits for `awaited` for up to `wait`, or without a limit if that is `None`. With 0, runs
     /// `try_now` instead. Returns `None` on a timeout while connected.
     pub(super) async fn wait_with_timeout<T>(
         &self,
-        seconds: Option<u64>,
+        wait: Option<Duration>,
         awaited: impl Future<Output = Result<T, Error>>,
         try_now: impl Future<Output = Result<Option<T>, Error>>,
     ) -> Result<Option<T>, Error> {
-        let wait = match seconds {
+        let wait = match wait {
             None => return awaited.await.map(Some),
-            Some(0) => return try_now.await,
-            Some(seconds) => Duration::from_secs(seconds),
+            Some(Duration::ZERO) => return try_now.await,
+            Some(wait) => wait,
         };
         match tokio::time::timeout(wait, awaited).await {
             Ok(result) => result.map(Some),

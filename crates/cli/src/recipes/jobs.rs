@@ -2,16 +2,18 @@
 
 use std::time::Duration;
 
-use command::{Suggestion, print_line};
+use command::Suggestion;
 use futures_util::FutureExt;
 use rookeeper_recipes::{Job, JobState, JobStatus, Jobs};
+use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
 use super::context::{CommandContext, Iteration, RecipeCommand};
-use super::output::{self, row};
+use super::output::{self, Printer};
 use super::{Connection, Outcome, TIMED_OUT, fence_variable, to_message};
+use crate::common::duration;
 
 /// Delay before retrying a progress report that was rate-limited.
 const PROGRESS_RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -39,12 +41,12 @@ pub enum Command {
     /// List all jobs: state, percent, name, worker and last message.
     #[command(after_help = "Example:
   rookeeper job list /jobs")]
-    List(JobsPath),
+    List(Listing),
 
     /// Print each change of a job's state or progress.
     #[command(after_help = "Example:
   rookeeper job watch /jobs")]
-    Watch(JobsPath),
+    Watch(Listing),
 
     /// Delete a job. An unfinished one is canceled.
     #[command(
@@ -64,6 +66,15 @@ pub struct JobsPath {
     /// Parent path of the jobs.
     #[arg(value_parser = super::path)]
     path: String,
+}
+
+#[derive(clap::Args)]
+pub struct Listing {
+    #[command(flatten)]
+    place: JobsPath,
+
+    #[command(flatten)]
+    printer: Printer,
 }
 
 #[derive(clap::Args)]
@@ -91,8 +102,8 @@ pub struct Worker {
     place: JobsPath,
 
     /// Seconds to wait for a job; 0 takes one only if it is ready.
-    #[arg(long, value_name = "SECONDS")]
-    wait: Option<u64>,
+    #[arg(long, value_name = "SECONDS", value_parser = duration::parse)]
+    wait: Option<Duration>,
 
     /// Keep taking jobs, with a growing backoff after failures.
     #[arg(long)]
@@ -172,28 +183,32 @@ fn parse_progress(line: &str) -> Option<(u8, String)> {
     Some((percent.trim().parse().ok()?, text.trim().to_owned()))
 }
 
-impl JobsPath {
+impl Listing {
     async fn watch(&self, jobs: &Jobs) -> Outcome {
         let reports = jobs.follow();
         reports.wait_until_complete().await.map_err(to_message)?;
         let mut changes = reports.changes();
         while let Some(change) = changes.next().await {
             if let Some((id, report)) = jobs.decode_change(&change) {
-                print_line(&line(&id, &report));
+                self.print(&id, &report);
             }
         }
         Err("the session has ended".into())
     }
-}
 
-/// Formats a job as one row.
-fn line(id: &str, report: &JobStatus) -> String {
-    let state = match report.state {
-        JobState::Waiting => "waiting",
-        JobState::Running => "running",
-        JobState::Done => "done",
-    };
-    row(&[state, &format!("{}%", report.percent), id, &report.worker, &report.text])
+    fn print(&self, id: &str, report: &JobStatus) {
+        let JobStatus { percent, worker, text, .. } = report;
+        let state = match report.state {
+            JobState::Waiting => "waiting",
+            JobState::Running => "running",
+            JobState::Done => "done",
+        };
+
+        let json = json!({
+            "id": id, "state": state, "percent": percent, "worker": worker, "message": text,
+        });
+        self.printer.print(&[state, &format!("{percent}%"), id, worker, text], &json);
+    }
 }
 
 impl RecipeCommand for Command {
@@ -201,7 +216,7 @@ impl RecipeCommand for Command {
         &self.place().connection
     }
 
-    fn wait_secs(&self) -> Option<u64> {
+    fn wait(&self) -> Option<Duration> {
         match self {
             Command::Work(work) => work.wait,
             _ => None,
@@ -231,11 +246,11 @@ impl RecipeCommand for Command {
                 }
             }
             Command::Work(work) => return work.run(context, &jobs).await,
-            Command::List(_) => {
+            Command::List(listing) => {
                 let reports = jobs.reports().await.map_err(to_message)?;
-                reports.iter().for_each(|(id, report)| print_line(&line(id, report)));
+                reports.iter().for_each(|(id, report)| listing.print(id, report));
             }
-            Command::Watch(place) => return place.watch(&jobs).await,
+            Command::Watch(listing) => return listing.watch(&jobs).await,
             Command::Forget(name) => jobs.remove(&name.id).await.map_err(to_message)?,
         }
         Ok(0)
@@ -246,8 +261,8 @@ impl Command {
     fn place(&self) -> &JobsPath {
         let (Command::Assign(Assign { name: Name { place, .. }, .. })
         | Command::Work(Worker { place, .. })
-        | Command::List(place)
-        | Command::Watch(place)
+        | Command::List(Listing { place, .. })
+        | Command::Watch(Listing { place, .. })
         | Command::Forget(Name { place, .. })) = self;
         place
     }

@@ -3,14 +3,15 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
-use command::print_line;
 use rookeeper_client::ReadError;
 use rookeeper_recipes::{Member, MemberChange, Monitor};
+use serde_json::{Value, json};
 
 use super::child::run_or_wait;
 use super::context::{CommandContext, RecipeCommand};
-use super::output::row;
+use super::output::{Printer, data_json};
 use super::{Connection, Outcome, default_id, to_message};
+use crate::common::duration;
 
 /// Join a group, and list or watch its members.
 #[derive(clap::Subcommand)]
@@ -26,7 +27,7 @@ pub enum Command {
     /// List the members of a group with their data.
     #[command(after_help = "Example:
   rookeeper member list /cluster")]
-    List(Group),
+    List(List),
 
     /// Print members that join (+), change (~), leave (-), miss heartbeats (?) and recover (!).
     #[command(after_help = "Example:
@@ -58,8 +59,8 @@ pub struct Join {
     id: Option<String>,
 
     /// Seconds between heartbeats.
-    #[arg(long = "heartbeat", alias = "beat", default_value_t = 5, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
-    beat: u64,
+    #[arg(long = "heartbeat", alias = "beat", default_value = "5", value_name = "SECONDS", value_parser = duration::parse_positive)]
+    beat: Duration,
 
     /// The command to run, with its arguments.
     #[arg(last = true, value_name = "COMMAND")]
@@ -70,7 +71,7 @@ impl Join {
     async fn run(&self, context: &CommandContext) -> Outcome {
         let id = self.id.clone().unwrap_or_else(default_id);
         let member = Member::create(&context.sessions, &self.group.path, &id, self.data.as_bytes());
-        let member = member.await.map_err(to_message)?.heartbeat(Duration::from_secs(self.beat));
+        let member = member.await.map_err(to_message)?.heartbeat(self.beat);
         run_or_wait(context, &self.command, member.failed()).await
     }
 }
@@ -81,39 +82,65 @@ pub struct Watch {
     group: Group,
 
     /// Seconds without a heartbeat before a member is suspected. Use three times its --heartbeat.
-    #[arg(long = "suspect-after", alias = "silence", default_value_t = 15, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
-    silence: u64,
+    #[arg(long = "suspect-after", alias = "silence", default_value = "15", value_name = "SECONDS", value_parser = duration::parse_positive)]
+    silence: Duration,
+
+    #[command(flatten)]
+    printer: Printer,
 }
 
 impl Watch {
     async fn run(&self, context: &CommandContext) -> Outcome {
-        let suspect_after = Duration::from_secs(self.silence);
-        let mut monitor = Monitor::new(&context.sessions, &self.group.path, suspect_after);
+        let mut monitor = Monitor::new(&context.sessions, &self.group.path, self.silence);
         monitor.wait_until_complete().await.map_err(to_message)?;
 
         while let Some(change) = monitor.next().await {
-            print_line(&match change {
-                MemberChange::Joined(id, data) => format!("+\t{}", line(&id, &data)),
-                MemberChange::Updated(id, data) => format!("~\t{}", line(&id, &data)),
-                MemberChange::Left(id) => row(&["-", &id]),
-                MemberChange::Suspected(id) => row(&["?", &id]),
-                MemberChange::Recovered(id) => row(&["!", &id]),
-            });
+            let (mark, name, id, data) = match &change {
+                MemberChange::Joined(id, data) => ("+", "joined", id, Some(data)),
+                MemberChange::Updated(id, data) => ("~", "updated", id, Some(data)),
+                MemberChange::Left(id) => ("-", "left", id, None),
+                MemberChange::Suspected(id) => ("?", "suspected", id, None),
+                MemberChange::Recovered(id) => ("!", "recovered", id, None),
+            };
+
+            let text = data.map(|data| String::from_utf8_lossy(data));
+            let fields = Vec::from_iter([mark, id].into_iter().chain(text.as_deref()));
+            let mut json = self.group.member_json(id, data.map(|data| &data[..]));
+            json["change"] = json!(name);
+            self.printer.print(&fields, &json);
         }
         Err("the session has ended".into())
     }
 }
 
-/// Formats a member as one row.
-fn line(id: &str, data: &[u8]) -> String {
-    row(&[id, &String::from_utf8_lossy(data)])
+impl Group {
+    fn member_path(&self, id: &str) -> String {
+        format!("{}/{id}", self.path.trim_end_matches('/'))
+    }
+
+    fn member_json(&self, id: &str, data: Option<&[u8]>) -> Value {
+        let path = self.member_path(id);
+        let mut json = data.map_or_else(|| json!({ "path": path }), |data| data_json(&path, data));
+        json["id"] = json!(id);
+        json
+    }
 }
 
-impl Group {
-    async fn list(&self, context: &CommandContext) -> Outcome {
+#[derive(clap::Args)]
+pub struct List {
+    #[command(flatten)]
+    group: Group,
+
+    #[command(flatten)]
+    printer: Printer,
+}
+
+impl List {
+    async fn run(&self, context: &CommandContext) -> Outcome {
+        let List { group, printer } = self;
         let client = context.sessions.client();
-        let at_group = |error| format!("{}: {error}", self.path);
-        let children = match client.children(&self.path).await {
+        let at_group = |error| format!("{}: {error}", group.path);
+        let children = match client.children(&group.path).await {
             Err(ReadError::NoNode) => return Ok(0),
             children => children.map_err(at_group)?,
         };
@@ -121,13 +148,15 @@ impl Group {
         let mut names = children.names;
         names.sort();
         for id in names {
-            let path = format!("{}/{id}", self.path.trim_end_matches('/'));
-            match client.get(&path).await {
+            let path = group.member_path(&id);
+            let data = match client.get(&path).await {
                 // The member left after the listing.
-                Err(ReadError::NoNode) => {}
+                Err(ReadError::NoNode) => continue,
                 Err(error) => return Err(format!("{path}: {error}")),
-                Ok(node) => print_line(&line(&id, &node.data)),
-            }
+                Ok(node) => node.data,
+            };
+            let json = group.member_json(&id, Some(&data));
+            printer.print(&[&id, &String::from_utf8_lossy(&data)], &json);
         }
         Ok(0)
     }
@@ -136,7 +165,7 @@ impl Group {
 impl RecipeCommand for Command {
     fn connection(&self) -> &Connection {
         let (Command::Join(Join { group, .. })
-        | Command::List(group)
+        | Command::List(List { group, .. })
         | Command::Watch(Watch { group, .. })) = self;
         &group.connection
     }
@@ -148,7 +177,7 @@ impl RecipeCommand for Command {
     async fn execute(&self, context: &CommandContext) -> Outcome {
         match self {
             Command::Join(join) => join.run(context).await,
-            Command::List(group) => group.list(context).await,
+            Command::List(list) => list.run(context).await,
             Command::Watch(watch) => watch.run(context).await,
         }
     }

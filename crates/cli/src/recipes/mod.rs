@@ -6,6 +6,7 @@ mod child;
 mod configuration;
 mod connect;
 mod context;
+mod elections;
 pub mod fuzz;
 mod holders;
 mod input;
@@ -20,9 +21,7 @@ pub(crate) mod settings_file;
 
 use std::collections::HashSet;
 use std::fmt::Display;
-use std::time::Duration;
 
-use clap::builder::TypedValueParser;
 use command::CommandError;
 use rookeeper_client::Zxid;
 
@@ -48,7 +47,7 @@ type Outcome = Result<u8, String>;
 
 crate::common::family! {
     Lock(locks::Lock),
-    Elect(locks::Elect),
+    Elect(elections::Elect),
     #[command(subcommand)] Service(services::Command),
     #[command(subcommand)] Config(configuration::Command),
     #[command(subcommand)] Queue(queues::Command),
@@ -62,8 +61,7 @@ crate::common::family! {
 /// The connection options of the recipe subcommands.
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |arg| {
-    let seconds = clap::value_parser!(u64).range(1..).map(Duration::from_secs);
-    arg.help("Session timeout in seconds").default_value("10").value_parser(seconds)
+    arg.help("Session timeout in seconds").default_value("10")
 }))]
 struct Connection {
     #[command(flatten)]

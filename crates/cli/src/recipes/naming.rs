@@ -1,10 +1,10 @@
 //! `rookeeper name` and `rookeeper count`.
 
-use command::print_line;
 use rookeeper_recipes::{Counter, Error, Names, Target};
+use serde_json::{Value, json};
 
 use super::context::{CommandContext, RecipeCommand};
-use super::output::{report, row};
+use super::output::{Printer, report};
 use super::{ABSENT, Connection, Outcome, to_message};
 
 #[derive(clap::Args)]
@@ -19,6 +19,15 @@ pub struct Directory {
     /// The name. It may have several parts: shop/database.
     #[arg(default_value = "")]
     name: String,
+}
+
+#[derive(clap::Args)]
+pub struct Query {
+    #[command(flatten)]
+    directory: Directory,
+
+    #[command(flatten)]
+    printer: Printer,
 }
 
 /// Bind names to addresses, and resolve them.
@@ -59,22 +68,24 @@ pub enum Command {
         /// Print the metadata instead, one key=value per line.
         #[arg(long)]
         metadata: bool,
+        #[command(flatten)]
+        printer: Printer,
     },
 
     /// List the names below a name, or at the top level.
     #[command(after_help = "Example:
   rookeeper name list shop")]
-    List(Directory),
+    List(Query),
 
     /// Print names as they are bound (+) and unbound (-).
     #[command(after_help = "Example:
   rookeeper name watch shop")]
-    Watch(Directory),
+    Watch(Query),
 
     /// Print the next unique number for a name.
     #[command(after_help = "Example:
   rookeeper name number invoices")]
-    Number(Directory),
+    Number(Query),
 }
 
 impl RecipeCommand for Command {
@@ -93,7 +104,7 @@ impl RecipeCommand for Command {
     async fn execute(&self, context: &CommandContext) -> Outcome {
         let Directory { root, name, .. } = self.directory();
         let names = Names::new(&context.sessions, root);
-        let lines = match self {
+        match self {
             Command::Bind { addresses, alias, metadata, .. } => {
                 let addresses = addresses.clone();
                 let alias = alias.clone();
@@ -101,32 +112,37 @@ impl RecipeCommand for Command {
                 let metadata = metadata.iter().cloned().collect();
                 let target = Target { addresses, metadata, alias };
                 names.bind(name, &target).await.map_err(to_message)?;
-                Vec::new()
             }
             Command::Unbind(_) => {
                 names.unbind(name).await.map_err(to_message)?;
-                Vec::new()
             }
-            Command::Resolve { metadata, .. } => {
-                match names.resolve(name).await.map_err(to_message)? {
-                    Some(target) if *metadata => settings(&target),
-                    Some(target) => target.addresses,
-                    None => {
-                        report(&format!("{name} is not bound"));
-                        return Ok(ABSENT);
-                    }
+            Command::Resolve { metadata, printer, .. } => {
+                let Some(target) = names.resolve(name).await.map_err(to_message)? else {
+                    report(&format!("{name} is not bound"));
+                    return Ok(ABSENT);
+                };
+                let lines = if *metadata { settings(&target) } else { target.addresses.clone() };
+                printer.print_lines(&lines, &target_json(name, &target));
+            }
+            Command::Watch(query) => return watch(&names, name, query.printer).await,
+            Command::List(query) => {
+                for name in names.list(name).await.map_err(to_message)? {
+                    query.printer.print(&[&name], &json!({ "name": name }));
                 }
             }
-            Command::Watch(_) => return watch(&names, name).await,
-            Command::List(_) => names.list(name).await.map_err(to_message)?,
-            Command::Number(_) => {
-                vec![names.next_number(name).await.map_err(to_message)?.to_string()]
+            Command::Number(query) => {
+                let number = names.next_number(name).await.map_err(to_message)?;
+                let json = json!({ "name": name, "number": number });
+                query.printer.print(&[&number.to_string()], &json);
             }
-        };
-
-        lines.iter().for_each(|line| print_line(&row(&[line])));
+        }
         Ok(0)
     }
+}
+
+fn target_json(name: &str, target: &Target) -> Value {
+    let Target { addresses, metadata, alias } = target;
+    json!({ "name": name, "addresses": addresses, "metadata": metadata, "alias": alias })
 }
 
 /// Formats the metadata of a name as `key=value` lines.
@@ -135,7 +151,7 @@ fn settings(target: &Target) -> Vec<String> {
 }
 
 /// Prints changes to `name` and the names below it, or to all names if `name` is empty.
-async fn watch(names: &Names, name: &str) -> Outcome {
+async fn watch(names: &Names, name: &str, printer: Printer) -> Outcome {
     let cache = names.follow();
     cache.wait_until_complete().await.map_err(to_message)?;
     let mut changes = cache.changes();
@@ -150,10 +166,14 @@ async fn watch(names: &Names, name: &str) -> Outcome {
         match names.decode_change(&change) {
             Some((other, Some(target))) if is_match(&other) => {
                 let known = [target.addresses.clone(), settings(&target)].concat();
+                let mut json = target_json(&other, &target);
+                json["change"] = json!("bound");
                 let resolved = target.alias.unwrap_or_else(|| known.join(" "));
-                print_line(&row(&["+", &other, &resolved]));
+                printer.print(&["+", &other, &resolved], &json);
             }
-            Some((other, None)) if is_match(&other) => print_line(&row(&["-", &other])),
+            Some((other, None)) if is_match(&other) => {
+                printer.print(&["-", &other], &json!({ "change": "unbound", "name": other }));
+            }
             _ => {}
         }
     }
@@ -165,9 +185,9 @@ impl Command {
         let (Command::Bind { directory, .. }
         | Command::Unbind(directory)
         | Command::Resolve { directory, .. }
-        | Command::List(directory)
-        | Command::Watch(directory)
-        | Command::Number(directory)) = self;
+        | Command::List(Query { directory, .. })
+        | Command::Watch(Query { directory, .. })
+        | Command::Number(Query { directory, .. })) = self;
         directory
     }
 }
@@ -192,6 +212,9 @@ pub struct Count {
     /// Store the counter as decimal text, to share it with kazoo's `Counter`.
     #[arg(long)]
     kazoo: bool,
+
+    #[command(flatten)]
+    printer: Printer,
 }
 
 impl RecipeCommand for Count {
@@ -218,7 +241,9 @@ impl RecipeCommand for Count {
                 self.path
             ));
         }
-        print_line(&number.map_err(to_message)?.to_string());
+
+        let number = number.map_err(to_message)?;
+        self.printer.print(&[&number.to_string()], &json!({ "path": self.path, "value": number }));
         Ok(0)
     }
 }

@@ -6,14 +6,44 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
-use command::eprint_line;
+use command::{eprint_line, print_line};
 use formats::escape::escape_field;
+use ops::NodeContent;
+use serde_json::{Value, json};
 
 /// How long [`report_without_blocking`] waits for its line to be written.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// How many lines may wait for a stalled reader of stderr. Later ones are dropped.
 const PENDING_REPORTS_MAX: usize = 64;
+
+// How a subcommand prints its results. A doc comment would replace its help.
+#[derive(Clone, Copy, clap::Args)]
+pub struct Printer {
+    /// Print each result as one line of JSON.
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+impl Printer {
+    /// Prints one result: its fields as a row, or its JSON.
+    pub(super) fn print(self, fields: &[&str], json: &Value) {
+        print_line(&if self.json { json_line(&json.to_string()) } else { row(fields) });
+    }
+
+    /// Prints one result whose text has any number of lines.
+    pub(super) fn print_lines(self, lines: &[String], json: &Value) {
+        if self.json {
+            return self.print(&[], json);
+        }
+        lines.iter().for_each(|line| print_line(&row(&[line])));
+    }
+}
+
+/// The JSON of data at `path`, with the keys of `rookeeper get --json`.
+pub(super) fn data_json(path: &str, data: &[u8]) -> Value {
+    json!(NodeContent::new(path, Some(data)))
+}
 
 /// Joins the fields with tabs, and escapes control characters in them.
 pub(super) fn row(fields: &[&str]) -> String {

@@ -15,11 +15,12 @@ use rookeeper_recipes::{
 
 use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
 use super::context::{CommandContext, Iteration, RecipeCommand, with_notice};
-use super::output::report;
+use super::output::{data_json, json_line, report};
 use super::{
     Connection, Outcome, TIMED_OUT, fence_variable, input, message_with_size_hint, reject_options,
     to_message,
 };
+use crate::common::duration;
 
 /// Put items into a distributed queue, and take them out.
 #[derive(clap::Subcommand)]
@@ -104,8 +105,8 @@ pub struct Put {
     priority: i32,
 
     /// Seconds until the item can be taken. Needs --kind delay.
-    #[arg(long, default_value_t = 0, value_name = "SECONDS")]
-    delay: u64,
+    #[arg(long, default_value = "0", value_name = "SECONDS", value_parser = duration::parse)]
+    delay: Duration,
 
     /// Id of the items. Needs --kind id.
     #[arg(long, default_value = "")]
@@ -140,7 +141,7 @@ impl Put {
         let has_priorities = matches!(self.kind, Kind::Priority | Kind::Kazoo);
         for (option, kind, is_ignored) in [
             ("--priority", "priority", self.priority != 0 && !has_priorities),
-            ("--delay", "delay", self.delay != 0 && self.kind != Kind::Delay),
+            ("--delay", "delay", !self.delay.is_zero() && self.kind != Kind::Delay),
             ("--id", "id", !self.id.is_empty() && self.kind != Kind::Id),
         ] {
             let when = format!("without --kind {kind}; pass that to both put and take");
@@ -197,10 +198,7 @@ impl Put {
             Kind::Plain => self.queue::<Plain>(sessions).put(item).await,
             Kind::Id => self.queue::<ById>(sessions).put(&self.id, item).await,
             Kind::Priority => self.queue::<ByPriority>(sessions).put(self.priority, item).await,
-            Kind::Delay => {
-                let delay = Duration::from_secs(self.delay);
-                self.queue::<Delayed>(sessions).put(delay, item).await
-            }
+            Kind::Delay => self.queue::<Delayed>(sessions).put(self.delay, item).await,
             Kind::Kazoo => {
                 let priority = u16::try_from(self.priority).unwrap_or(0);
                 self.queue::<Kazoo>(sessions).put(priority, item).await
@@ -227,8 +225,8 @@ pub struct Take {
     kind: Kind,
 
     /// Seconds to wait for an item; 0 takes one only if it is ready.
-    #[arg(long, value_name = "SECONDS")]
-    wait: Option<u64>,
+    #[arg(long, value_name = "SECONDS", value_parser = duration::parse)]
+    wait: Option<Duration>,
 
     /// Keep taking items, with a growing backoff after failures.
     #[arg(long)]
@@ -237,6 +235,10 @@ pub struct Take {
     /// Failed deliveries after which an item moves to the queue PATH-aside.
     #[arg(long, value_name = "COUNT", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     attempts: u32,
+
+    /// Print each item as one line of JSON.
+    #[arg(long, conflicts_with = "command")]
+    json: bool,
 
     #[command(flatten)]
     work: ChildCommand,
@@ -303,6 +305,9 @@ impl Take {
             if self.work.command.is_empty() {
                 let mut out = io::stdout().lock();
                 let written = match out.is_terminal() {
+                    _ if self.json => {
+                        writeln!(out, "{}", json_line(&data_json(&self.path, item).to_string()))
+                    }
                     true => writeln!(out, "{}", escape_lines(&String::from_utf8_lossy(item))),
                     false => out.write_all(item).and_then(|()| out.write_all(b"\n")),
                 };
@@ -336,7 +341,7 @@ impl RecipeCommand for Command {
         }
     }
 
-    fn wait_secs(&self) -> Option<u64> {
+    fn wait(&self) -> Option<Duration> {
         match self {
             Command::Put(_) => None,
             Command::Take(take) => take.wait,

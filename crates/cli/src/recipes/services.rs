@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 
-use command::{ClosedOutput, on_closed_output, print_line};
+use command::print_line;
 use rookeeper_recipes::{InstanceChange, ServiceInstance, ServiceType, Services, Strategy};
+use serde_json::{Value, json};
 
 use super::child::run_or_wait;
 use super::context::{CommandContext, RecipeCommand};
-use super::output::{json_line, report, row};
+use super::output::{Printer, json_line, report, row};
 use super::{ABSENT, Connection, Outcome, to_message};
 
 /// Register and discover services, compatibly with Spring Cloud and Curator.
@@ -107,27 +108,21 @@ pub struct List {
     /// The service whose instances are listed.
     name: Option<String>,
 
-    /// Print one JSON object per line: the full record of an instance, or the name of a service.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    printer: Printer,
 }
 
 impl List {
     async fn run(&self, services: &Services) -> Outcome {
-        if self.json {
-            on_closed_output(ClosedOutput::Fail);
-        }
-
         let Some(name) = &self.name else {
             for name in services.names().await.map_err(to_message)? {
-                let json = || json_line(&serde_json::json!({ "name": name }).to_string());
-                print_line(&if self.json { json() } else { row(&[&name]) });
+                self.printer.print(&[&name], &json!({ "name": name }));
             }
             return Ok(0);
         };
 
         for instance in services.instances(name).await.map_err(to_message)? {
-            print_line(&if self.json { json_line(&instance.to_json()) } else { line(&instance) });
+            print_instance(&instance, self.printer);
         }
         Ok(0)
     }
@@ -138,6 +133,11 @@ impl List {
 fn key(instance: &ServiceInstance) -> (String, Option<i64>) {
     let is_sequential = instance.service_type == ServiceType::DynamicSequential;
     (instance.id.clone(), is_sequential.then_some(instance.registration_time_ms))
+}
+
+/// Prints an instance as a row, or its full record.
+fn print_instance(instance: &ServiceInstance, printer: Printer) {
+    print_line(&if printer.json { json_line(&instance.to_json()) } else { line(instance) });
 }
 
 /// Formats an instance as one row.
@@ -155,6 +155,9 @@ pub struct Pick {
 
     /// Name of the service.
     name: String,
+
+    #[command(flatten)]
+    printer: Printer,
 }
 
 impl Pick {
@@ -164,7 +167,7 @@ impl Pick {
             report(&format!("{} has no available instance", self.name));
             return Ok(ABSENT);
         };
-        print_line(&line(&instance));
+        print_instance(&instance, self.printer);
         Ok(0)
     }
 }
@@ -176,41 +179,52 @@ pub struct Watch {
 
     /// Name of the service.
     name: String,
+
+    #[command(flatten)]
+    printer: Printer,
 }
 
 impl Watch {
+    fn print(&self, mark: char, change: &str, instance: &ServiceInstance) {
+        if !self.printer.json {
+            return print_line(&format!("{mark}\t{}", line(instance)));
+        }
+        let record: Value = serde_json::from_str(&instance.to_json()).unwrap_or_default();
+        self.printer.print(&[], &json!({ "change": change, "instance": record }));
+    }
+
     async fn run(&self, services: &Services) -> Outcome {
         let instances = services.follow(&self.name);
         instances.wait_until_complete().await.map_err(to_message)?;
         let mut changes = instances.changes();
 
-        // The rows already printed. After a restart, the cache reports all existing instances
+        // The instances already printed. After a restart, the cache reports all existing instances
         // again.
         let mut known = BTreeMap::new();
         let mut before = None;
         while let Some(change) = changes.next().await {
             match change {
                 InstanceChange::Registered(it) | InstanceChange::Updated(it) => {
-                    let line = line(&it);
-                    let previous = known.insert(key(&it), line.clone());
-                    if previous.as_ref() != Some(&line) {
-                        print_line(&format!(
-                            "{}\t{line}",
-                            if previous.is_some() { '~' } else { '+' }
-                        ));
+                    let shown = if self.printer.json { ServiceInstance::to_json } else { line };
+                    match known.insert(key(&it), it.clone()) {
+                        None => self.print('+', "registered", &it),
+                        Some(previous) if shown(&previous) != shown(&it) => {
+                            self.print('~', "updated", &it);
+                        }
+                        Some(_) => {}
                     }
                     before.as_mut().map(|before: &mut BTreeMap<_, _>| before.remove(&key(&it)));
                 }
                 InstanceChange::Gone(it) => {
-                    if let Some(line) = known.remove(&key(&it)) {
-                        print_line(&format!("-\t{line}"));
+                    if let Some(instance) = known.remove(&key(&it)) {
+                        self.print('-', "gone", &instance);
                     }
                 }
                 InstanceChange::Restarted => before = Some(known.clone()),
                 InstanceChange::Complete => {
-                    for (key, line) in before.take().unwrap_or_default() {
+                    for (key, instance) in before.take().unwrap_or_default() {
                         known.remove(&key);
-                        print_line(&format!("-\t{line}"));
+                        self.print('-', "gone", &instance);
                     }
                 }
             }

@@ -53,7 +53,7 @@ pub struct Invocation {
     #[arg(trailing_var_arg = true)]
     pub(crate) command: Vec<String>,
 
-    #[command(flatten, next_help_heading = "Connection")]
+    #[command(flatten)]
     pub(crate) connection: ConnectionOptions,
 }
 

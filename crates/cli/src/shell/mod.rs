@@ -28,6 +28,7 @@ use self::editor::Editor;
 use self::events::EventPrinter;
 use self::script::{Echo, Script};
 use crate::common::connection::explain_oversized_reply;
+use crate::common::hints::values::{REJECTED_CREDENTIALS, check_servers};
 use crate::common::input::open_input;
 use crate::common::output::{CommandOutput, show_progress};
 use crate::common::runtime;
@@ -72,7 +73,7 @@ pub(crate) struct Shell {
     pub(crate) history: Vec<String>,
     pub(crate) wants_to_quit: bool,
     /// True if commands are typed at a terminal.
-    is_interactive: bool,
+    pub(crate) is_interactive: bool,
     exit_code: u8,
 }
 
@@ -139,6 +140,7 @@ impl Shell {
 
     /// Closes the current session and opens a new one.
     pub(crate) fn connect(&mut self, servers: &str) -> CommandResult {
+        check_servers(servers).map_err(CommandError::new)?;
         self.close();
 
         let Invocation { may_be_read_only, waits_for_connection, .. } = self.invocation;
@@ -200,6 +202,7 @@ impl Shell {
 
     /// Opens an additional session on `servers`, with the same credentials.
     fn connect_secondary(&self, servers: &str) -> CommandResult<Client> {
+        check_servers(servers).map_err(CommandError::usage)?;
         let connect = self.invocation.connection.settings.connect_to(servers);
         let connect = connect.session_timeout(self.invocation.session_timeout());
         let client = self.start_client(connect.connect_timeout(CONNECT_TIMEOUT))?;
@@ -293,7 +296,7 @@ impl Shell {
             return Some(trouble);
         }
         if client.status().state == State::AuthFailed {
-            return Some("the server rejected the credentials".to_owned());
+            return Some(REJECTED_CREDENTIALS.to_owned());
         }
 
         match self.wait(client.check_chroot()) {

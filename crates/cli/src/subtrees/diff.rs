@@ -2,7 +2,6 @@
 
 use command::{CommandError, CommandResult, eprint_line};
 use ops::subtree::{Counters, Difference, SubtreeReader, stream_differences};
-use rookeeper_client::{AddressError, Client};
 use serde_json::{Value, json};
 
 use super::context::{Context, SubtreeCommand};
@@ -70,8 +69,8 @@ impl SubtreeCommand for Diff {
     }
 }
 
-fn parse_servers(text: &str) -> Result<String, AddressError> {
-    Client::connect(text).servers().map(|_| text.to_owned())
+fn parse_servers(text: &str) -> Result<String, String> {
+    crate::common::connection::check_servers(text).map(|()| text.to_owned())
 }
 
 fn difference_row(path: &str, how: Difference, [one, other]: [u32; 2]) -> (String, Value) {

@@ -14,7 +14,7 @@ use crate::common::session::parse_path;
 #[command(after_help = "Example:\n  rookeeper tree -L 2 /")]
 pub struct Tree {
     /// Path of the subtree.
-    #[arg(value_parser = parse_path)]
+    #[arg(value_parser = parse_path, default_value = "/")]
     pub(crate) path: String,
 
     /// Read only this many levels.

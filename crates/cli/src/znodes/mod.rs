@@ -55,6 +55,8 @@ impl<T: clap::Args> WithOptions<T> {
                 && let Err(cause @ RequestError::NoChroot { .. }) = client.check_chroot().await
             {
                 error.text = cause.to_string();
+            } else if error.code == Some(ErrorCode::NoNode) && error.text.contains('*') {
+                error = error.advise("only `rookeeper find PATH PATTERN` matches patterns");
             }
             Err(error)
         })

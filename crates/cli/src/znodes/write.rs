@@ -12,6 +12,7 @@ use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
 
 use super::Operation;
+use crate::common::duration;
 use crate::common::output::CommandOutput;
 use crate::common::session::{Options, parse_path};
 
@@ -20,6 +21,9 @@ const LARGE_VALUE_BYTES: usize = 1_000_000;
 
 /// More than this is not read from standard input.
 const VALUE_BYTES_MAX: u64 = 1 << 30;
+
+/// A server stores a TTL in 40 bits.
+const TTL_MAX: Duration = Duration::from_millis((1 << 40) - 1);
 
 #[derive(clap::Args)]
 struct Value {
@@ -133,13 +137,19 @@ pub struct Create {
     #[arg(long, conflicts_with_all = ["sequential", "ttl"])]
     container: bool,
 
-    /// Delete the znode after this many seconds without changes or children.
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_099_511_627))]
-    ttl: Option<u64>,
+    /// Delete the znode after this time without changes or children, such as 90 or 2h. By default,
+    /// a server looks for such znodes once a minute.
+    #[arg(long, value_name = "SECONDS", value_parser = parse_ttl)]
+    ttl: Option<Duration>,
 
     /// The ACL, as scheme:id:cdrwa,... [default: world:anyone:cdrwa].
     #[arg(long, value_parser = |text: &str| acl::parse_strictly(text).map(AclArgument))]
     acl: Option<AclArgument>,
+}
+
+fn parse_ttl(text: &str) -> Result<Duration, &'static str> {
+    let ttl = duration::parse_positive(text)?;
+    (ttl <= TTL_MAX).then_some(ttl).ok_or("a TTL is at most 1099511627 seconds, or 34 years")
 }
 
 impl Create {
@@ -153,8 +163,8 @@ impl Create {
         if self.container {
             create = create.container();
         }
-        if let Some(seconds) = self.ttl {
-            create = create.ttl(Duration::from_secs(seconds));
+        if let Some(ttl) = self.ttl {
+            create = create.ttl(ttl);
         }
 
         Ok(create.await?.path)
@@ -198,8 +208,10 @@ impl Operation for Create {
             let error = CommandError::request(&self.path, cause.code(), &cause);
             match cause.code() {
                 Some(ErrorCode::NoNode) if !self.parents => error.advise("-p creates parents"),
+                Some(ErrorCode::NodeExists) => error.advise("`rookeeper set` changes its data"),
                 Some(ErrorCode::Unimplemented) if self.ttl.is_some() => error.advise(
-                    "--ttl needs extendedTypesEnabled=true on the servers, and ZooKeeper 3.5.4",
+                    "--ttl needs extendedTypesEnabled=true in the zoo.cfg of the servers, or their \
+                     flag -Dzookeeper.extendedTypesEnabled=true, and ZooKeeper 3.5.4",
                 ),
                 Some(ErrorCode::Unimplemented) => error.requiring("a container", "3.5"),
                 code => self.value.explain(error, code),

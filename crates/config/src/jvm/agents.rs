@@ -151,7 +151,7 @@ mod tests {
 
     fn read(variable: &str, flags: &str) -> ServerConfig {
         let line = CommandLine::read(&[], |name| (name == variable).then(|| flags.into())).unwrap();
-        ServerConfig::default_for(Path::new("data"), &line, &FakeEnv(&[])).unwrap()
+        ServerConfig::default_for(Path::new("data"), 2181, &line, &FakeEnv(&[])).unwrap()
     }
 
     #[test]

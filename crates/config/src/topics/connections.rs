@@ -26,7 +26,8 @@ topic! { "Client connections";
     SELECTOR_THREADS: Int = property("nio.numSelectorThreads")
         .int("threads", "half the cores, from 1 to 8").min(1);
     /// Enabled [four-letter words](four-letter-words.md), separated by commas; `*` enables all.
-    /// `srvr` is always enabled.
+    /// `srvr` is always enabled. Without this key, `rookeeper server` without operands also answers
+    /// `ruok`, `isro`, `mntr` and `conf` from loopback addresses.
     WHITELIST: Raw = property("4lw.commands.whitelist").raw("list", "`srvr`")
         .changed(describe_ruok).after(Release::V0_1_1);
 }
@@ -38,7 +39,7 @@ fn describe_ruok(_: &Setting, config: &ServerConfig) -> Option<String> {
 }
 
 /// The client port of a server without any configuration.
-pub(crate) const USUAL_PORT: u16 = 2181;
+pub const USUAL_PORT: u16 = 2181;
 
 /// Where clients connect, and how their sockets are set up.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,6 +5,7 @@ use super::prelude::*;
 
 topic! { "Znodes and transactions";
     /// Allow TTL znodes. Server ids must then be at most 254.
+    /// `rookeeper server` without operands sets it.
     EXTENDED_TYPES: Flag = property("extendedTypesEnabled").flag(false);
     /// Encode the owner of a TTL znode as ZooKeeper 3.5.3 did.
     EMULATE_353_TTL: Flag = property("emulate353TTLNodes").flag(false);

@@ -157,7 +157,7 @@ impl Admin {
                     return Err(CommandError::unavailable(format!(
                         "cannot read the configuration from {} within {} s; see rookeeper status",
                         self.caller.servers(),
-                        limit.as_secs()
+                        limit.as_secs_f64()
                     )));
                 }
             }
@@ -244,7 +244,7 @@ impl Admin {
             }
 
             if Instant::now() >= deadline {
-                let text = format!("not committed within {} s: {cause}", limit.as_secs());
+                let text = format!("not committed within {} s: {cause}", limit.as_secs_f64());
                 return Err(match may_be_pending {
                     true => unknown(CommandError::unavailable(text)),
                     false => CommandError::new(text),

@@ -161,7 +161,7 @@ impl Surveyor {
         let timeout = self.inspector.timeout;
         let timed = async |client: &Client| tokio::time::timeout(timeout, check(client)).await;
         let checked = self.inspector.in_session(address, timed).await.map_err(|it| unknown(&it))?;
-        checked.map_err(|_| unknown(&format!("no session within {} s", timeout.as_secs())))?
+        checked.map_err(|_| unknown(&format!("no session within {} s", timeout.as_secs_f64())))?
     }
 }
 

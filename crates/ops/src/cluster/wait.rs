@@ -47,7 +47,7 @@ impl Wait {
         };
 
         if elapsed >= self.limit {
-            let seconds = self.limit.as_secs();
+            let seconds = self.limit.as_secs_f64();
             let action = &self.action;
             return Err(CommandError::new(format!(
                 "waited {seconds} s for {action}, but {obstacle}"

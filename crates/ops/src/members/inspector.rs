@@ -49,7 +49,10 @@ impl std::fmt::Display for WordError {
             | WordError::Unanswered(reason) => reason,
             WordError::NeedsTls => NEEDS_TLS,
             WordError::NotServing => "the server runs, but is starting or has no quorum",
-            WordError::NotAllowed => "the word is not enabled; add it to 4lw.commands.whitelist",
+            WordError::NotAllowed => {
+                "the word is not enabled; add it to 4lw.commands.whitelist in zoo.cfg, or start \
+                 the server with -Dzookeeper.4lw.commands.whitelist=WORD,..."
+            }
         })
     }
 }
@@ -92,6 +95,21 @@ pub enum Answer {
     NotOffered,
 }
 
+impl Answer {
+    /// Reads the reply to a question. Fails if that is incomplete.
+    pub fn parse(reply: &str) -> Result<Answer, WordError> {
+        let mut srvr = Srvr::parse(reply);
+        if reply.starts_with(NOT_SERVING) {
+            srvr.mode = Mode::NotServing;
+        } else if srvr.mode == Mode::Unknown || !reply.ends_with('\n') {
+            return Err(WordError::Unanswered("the response is incomplete".to_owned()));
+        } else if !srvr.is_rookeeper() {
+            return Ok(Answer::NotOffered);
+        }
+        Ok(Answer::Report(srvr, MemberReport::parse(reply)))
+    }
+}
+
 /// How to query servers.
 #[derive(Clone)]
 pub struct Inspector {
@@ -123,22 +141,12 @@ impl Inspector {
 
     /// Asks for a part of a member's report. Java may reset the connection, for its unread bytes.
     pub async fn ask(&self, server: &Server, question: Question) -> Result<Answer, WordError> {
-        let reply = match self.send(server, question.request()).await {
-            Ok(reply) => reply,
-            Err(WordError::NotServing) => NOT_SERVING.to_owned(),
-            Err(WordError::NotAllowed) => return Ok(Answer::NotOffered),
-            Err(error) => return Err(error),
-        };
-
-        let mut srvr = Srvr::parse(&reply);
-        if reply.starts_with(NOT_SERVING) {
-            srvr.mode = Mode::NotServing;
-        } else if srvr.mode == Mode::Unknown || !reply.ends_with('\n') {
-            return Err(WordError::Unanswered("the response is incomplete".to_owned()));
-        } else if !srvr.is_rookeeper() {
-            return Ok(Answer::NotOffered);
+        match self.send(server, question.request()).await {
+            Ok(reply) => Answer::parse(&reply),
+            Err(WordError::NotServing) => Answer::parse(NOT_SERVING),
+            Err(WordError::NotAllowed) => Ok(Answer::NotOffered),
+            Err(error) => Err(error),
         }
-        Ok(Answer::Report(srvr, MemberReport::parse(&reply)))
     }
 
     /// Like [`ask`](Self::ask), for a detail on which no verdict depends.
@@ -214,7 +222,7 @@ impl Inspector {
         }
 
         let late = if is_connected.get() { WordError::Silent } else { WordError::Unreachable };
-        let seconds = timeout.as_secs();
+        let seconds = timeout.as_secs_f64();
         let response = response.map_err(|_| late(format!("no response within {seconds} s")))??;
         if response.len() as u64 == bytes_max {
             let mebibytes = bytes_max >> 20;

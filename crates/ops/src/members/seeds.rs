@@ -22,9 +22,14 @@ impl Seeds {
     /// `known` are the servers of `connect_string`, or none if they have not been looked up.
     #[must_use]
     pub fn new(connect_string: &str, known: Vec<Server>, settings: &ClientSettings) -> Seeds {
+        // A list never changes, and each lookup would start a thread in an idle console.
+        let is_list = Client::connect(connect_string).servers().is_ok_and(|it| !it.is_empty());
+        let refresh_interval =
+            if is_list { Duration::ZERO } else { settings.security.srv_refresh_interval() };
+
         Seeds {
             connect_string: connect_string.to_owned(),
-            refresh_interval: settings.security.srv_refresh_interval(),
+            refresh_interval,
             known: Rc::new(RefCell::new((known, Instant::now()))),
         }
     }

@@ -95,7 +95,7 @@ async fn wait_for_end(link: &Link, session: SessionId) -> CommandResult {
 
     let limit = END_TIMEOUTS * link.timeout;
     tokio::time::timeout(limit, waiting).await.map_err(|_| {
-        let seconds = limit.as_secs();
+        let seconds = limit.as_secs_f64();
         CommandError::unavailable(format!(
             "session {session} has not ended within {seconds} s; it may still end"
         ))

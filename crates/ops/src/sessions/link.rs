@@ -64,7 +64,7 @@ impl Link {
     pub(super) async fn ask(&self, request: AdminRequest) -> Result<AdminReply, LinkError> {
         let reply = tokio::time::timeout(self.timeout, self.client.admin(&request)).await;
         let late =
-            |_| LinkError::Unavailable(format!("no reply within {} s", self.timeout.as_secs()));
+            |_| LinkError::Unavailable(format!("no reply within {} s", self.timeout.as_secs_f64()));
         match (reply.map_err(late).and_then(|it| Ok(it?)), self.client.last_connect_error()) {
             (Err(LinkError::Unavailable(_)), Some(cause)) => Err(LinkError::Unavailable(cause)),
             (Err(LinkError::AuthFailed(_)), Some(cause)) => Err(LinkError::AuthFailed(cause)),

@@ -6,7 +6,7 @@ use bench::{Application, ApplicationLoad, BenchError, Target};
 use command::outln;
 
 use super::output::Progress;
-use super::{Servers, seconds};
+use super::{Servers, duration};
 
 #[derive(clap::Args)]
 pub(crate) struct Options {
@@ -19,10 +19,10 @@ pub(crate) struct Options {
     #[arg(short = 'p', long, default_value_t = 4)]
     outstanding: usize,
     /// Duration of the measurement in seconds, excluding the warm-up.
-    #[arg(long, default_value = "10", value_parser = seconds)]
+    #[arg(long, default_value = "10", value_parser = duration::parse)]
     seconds: Duration,
     /// Seconds of warm-up, which is not measured.
-    #[arg(long, value_name = "SECONDS", default_value = "3", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "3", value_parser = duration::parse)]
     warm_up: Duration,
     /// Print one JSON object.
     #[arg(long)]

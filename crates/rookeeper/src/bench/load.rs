@@ -6,7 +6,7 @@ use bench::{BenchError, Keys, Limit, Mix, Pace, Target, TreeShape};
 use command::outln;
 
 use super::output::Progress;
-use super::{Servers, seconds};
+use super::{Servers, duration};
 
 /// The default limit on outstanding requests per connection in an open-loop run.
 const OPEN_LOOP_OUTSTANDING: usize = 128;
@@ -53,13 +53,13 @@ pub(crate) struct Load {
     multi_size: u32,
 
     /// Duration of the measurement in seconds, excluding the warm-up.
-    #[arg(long, default_value = "10", value_parser = seconds)]
+    #[arg(long, default_value = "10", value_parser = duration::parse)]
     seconds: Duration,
     /// Measure this many operations instead of a fixed duration.
     #[arg(long, conflicts_with = "seconds")]
     operations: Option<u64>,
     /// Seconds of warm-up, which is not measured [default: 1; 0 with --operations].
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", value_parser = duration::parse)]
     warm_up: Option<Duration>,
     /// Send this many requests per second on a fixed schedule (open loop). Latency is measured from
     /// the scheduled time.

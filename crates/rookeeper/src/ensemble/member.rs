@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -19,6 +20,16 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long to wait for the last output of a server that has exited.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Parts of the log lines that every start has. The first server cannot reach the others yet.
+const ROUTINE: [&str; 2] = [" INFO ", "Cannot open channel to"];
+
+static IS_QUIET: AtomicBool = AtomicBool::new(false);
+
+/// Chooses whether the servers' routine log lines are left out.
+pub(super) fn set_quiet(is_quiet: bool) {
+    IS_QUIET.store(is_quiet, Ordering::Relaxed);
+}
 
 /// A server that can be started and stopped repeatedly. Dropping it kills the process.
 pub(super) struct Member {
@@ -86,8 +97,12 @@ impl Member {
         thread::spawn(move || {
             let _open = open;
             for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
+                let line = String::from_utf8_lossy(&line);
+                if IS_QUIET.load(Ordering::Relaxed) && ROUTINE.iter().any(|it| line.contains(it)) {
+                    continue;
+                }
                 // Keep reading if stdout is closed, so that the server does not block.
-                let _ = writeln!(io::stdout(), "server {id} | {}", String::from_utf8_lossy(&line));
+                let _ = writeln!(io::stdout(), "server {id} | {line}");
             }
         });
         Ok(())

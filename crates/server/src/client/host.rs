@@ -70,7 +70,7 @@ impl Host<'_> {
         let address = self.client.peer.ip();
         let mut answer = answer_word(status, self.client.state.id, word, &bytes[4..]);
 
-        if bytes.starts_with(Question::Cause.request()) && status.whitelist.allows(word) {
+        if bytes.starts_with(Question::Cause.request()) {
             answer += &report_findings(status, address).to_string();
         }
 
@@ -255,17 +255,23 @@ impl ConnectionHost for Host<'_> {
 
         // The mask follows `stmk` and may arrive later. If `stmk` is not whitelisted, reply at once.
         let status = &self.context.status;
-        if word == Word::Stmk && status.whitelist.allows(word) && bytes.len() < 12 {
+        let is_allowed = status.whitelist.for_client(self.client.peer.ip()).allows(word);
+        if word == Word::Stmk && is_allowed && bytes.len() < 12 {
             return WordMatch::Incomplete;
         }
 
         self.on_event(ConnectionEvent::PacketReceived);
-        if is_slow_word(status, word, &bytes[4..]) {
+        if !is_allowed {
+            append_answer(self.client, &self.worker.recorder, word.not_in_whitelist());
+            return WordMatch::Answered;
+        }
+
+        if is_slow_word(word, &bytes[4..]) {
             let answer = answer_slow_word(status.clone(), self.client.state.id, word);
             tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), answer));
             return WordMatch::Deferred;
         }
-        if bytes.starts_with(Question::Recheck.request()) && status.whitelist.allows(word) {
+        if bytes.starts_with(Question::Recheck.request()) {
             let answer =
                 answer_recheck(status.clone(), self.client.state.id, self.client.peer.ip());
             tokio::task::spawn_local(answer_later(status.clone(), self.client.clone(), answer));

@@ -90,13 +90,14 @@ impl StartupPort {
             },
         };
 
+        let whitelist = self.whitelist.for_client(peer.ip());
         let answer = match word {
             Some(Word::Ruok) if !self.is_loaded && !is_liveness_probe(&socket).await => {
                 return Some((socket, peer));
             }
-            Some(Word::Ruok) if self.whitelist.allows(Word::Ruok) => four_letter::IMOK.to_owned(),
+            Some(Word::Ruok) if whitelist.allows(Word::Ruok) => four_letter::IMOK.to_owned(),
             _ if !self.is_member => return Some((socket, peer)),
-            Some(word) if !self.whitelist.allows(word) => word.not_in_whitelist(),
+            Some(word) if !whitelist.allows(word) => word.not_in_whitelist(),
             Some(Word::Isro) => four_letter::isro(None).to_owned(),
             Some(_) => four_letter::NOT_SERVING.to_owned(),
             None => return None,

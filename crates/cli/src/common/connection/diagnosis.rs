@@ -14,6 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::ConnectionOptions;
+use crate::common::hints;
 
 /// Delay before the servers are probed. A healthy server grants a session sooner, so it is never
 /// probed.
@@ -78,13 +79,17 @@ pub(crate) async fn diagnose_connection(
         }
 
         let names = servers.iter().map(Server::to_string).collect::<Vec<_>>().join(",");
-        ConnectProblem::NoSession(match client.last_connect_failure() {
+        let reason = match client.last_connect_failure() {
             Some(failure) if servers.len() == 1 && failure.cause == ConnectCause::Tls => {
                 return ConnectProblem::Unreachable(failure.message);
             }
             Some(failure) if failure.cause != ConnectCause::Network => failure.message,
             Some(_) => format!("no session from {names}, which may have no quorum"),
             None => format!("no response from {names}"),
+        };
+        ConnectProblem::NoSession(match hints::values::for_port(servers) {
+            Some(hint) => format!("{reason} ({hint})"),
+            None => reason,
         })
     };
 

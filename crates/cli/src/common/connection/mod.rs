@@ -18,12 +18,15 @@ use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Client, Server};
 
 use crate::common::local::{MEMBER_ID, MemberConfig, equals_variable, lists_member};
-use crate::common::runtime;
+use crate::common::{duration, hints, runtime};
 use security::SecurityOptions;
 
 pub(crate) use diagnosis::{ConnectProblem, diagnose_connection, explain_oversized_reply};
 pub(crate) use properties::jvm_property;
 pub(crate) use properties::jvm_variable;
+pub use security::HEADING as SECURITY_HEADING;
+
+const HEADING: &str = "Connection";
 
 /// The default of `--timeout` in most commands.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -113,11 +116,9 @@ impl ConnectionOptions {
     /// The addresses that the connect string stands for. There is at least one. With `dns-srv://`
     /// this blocks.
     pub fn servers(&self) -> CommandResult<Vec<Server>> {
-        let builder = Client::connect(&self.server);
-        if let Err(error) = builder.servers() {
-            return Err(CommandError::usage(format!("invalid --server: {error}")));
-        }
-        builder.find_servers().map_err(CommandError::unavailable)
+        check_servers(&self.server)
+            .map_err(|error| CommandError::usage(format!("invalid --server: {error}")))?;
+        Client::connect(&self.server).find_servers().map_err(CommandError::unavailable)
     }
 
     pub(crate) fn inspector(&self, default_timeout: Duration) -> Inspector {
@@ -129,6 +130,15 @@ impl ConnectionOptions {
         let find = async { Ok(find_tls_ports(&self.servers()?, &self.settings).await) };
         runtime::block_on(find).ok()?.map(|(_, message)| message)
     }
+}
+
+/// Checks a connect string without a name server.
+///
+/// # Errors
+/// Returns what is wrong with it.
+pub fn check_servers(text: &str) -> Result<(), String> {
+    hints::values::check_servers(text)?;
+    Client::connect(text).servers().map(drop).map_err(|error| error.to_string())
 }
 
 /// This option has no variable, because it makes the caller the superuser.
@@ -145,11 +155,11 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> Args for ConnectionOptions<HAS_AUTH_AND_T
     fn augment_args(command: Command) -> Command {
         let server = arg!(--server <SERVERS> "Servers, and an optional chroot: a:2181,b:2181/app");
         let server = server.env("ROOKEEPER_SERVER").hide_env_values(true);
-        let mut command = command.arg(server.default_value("localhost:2181"));
+        let mut command = command.arg(server.default_value("localhost:2181").help_heading(HEADING));
 
         // A command that reads the files has its own `--config`, because its server may be stopped.
         if !command.get_arguments().any(|it| it.get_long() == Some("config")) {
-            command = command.arg(member_option());
+            command = command.arg(member_option().help_heading(HEADING));
         }
 
         if HAS_AUTH_AND_TIMEOUT {
@@ -159,10 +169,8 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> Args for ConnectionOptions<HAS_AUTH_AND_T
                 .value_parser(value_parser!(Credentials));
             let timeout = arg!(--timeout <SECONDS>)
                 .help("Session timeout in seconds [default: 10; in the shell 30]")
-                .value_parser(
-                    value_parser!(u32).range(1..).map(|it| Duration::from_secs(it.into())),
-                );
-            command = command.args([auth, timeout]);
+                .value_parser(duration::parse_positive);
+            command = command.args([auth, timeout].map(|it| it.help_heading(HEADING)));
         }
         SecurityOptions::augment_args(command)
     }

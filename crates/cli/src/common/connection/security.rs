@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-const HEADING: &str = "TLS and SASL";
+/// The heading of these options in the help.
+pub const HEADING: &str = "TLS and SASL";
 
 // A doc comment would replace the help of each subcommand that has these options.
 #[derive(clap::Args)]

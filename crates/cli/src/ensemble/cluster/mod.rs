@@ -15,6 +15,7 @@ use ops::cluster::{self, Admin, Change, ChangeOutcome, TransferOutcome};
 use rookeeper_client::Member;
 use serde_json::json;
 
+use crate::common::duration;
 use crate::common::output::CommandOutput;
 use crate::common::runtime::run_client;
 use crate::common::session::Options;
@@ -115,8 +116,8 @@ pub struct TransferLeader {
     id: Option<i64>,
 
     /// Seconds to wait at each step, such as for the next leader to serve.
-    #[arg(long, default_value_t = 30, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
-    wait: u32,
+    #[arg(long, default_value = "30", value_name = "SECONDS", value_parser = duration::parse_positive)]
+    wait: Duration,
 
     #[command(flatten)]
     options: Options,
@@ -133,8 +134,8 @@ struct ChangeOptions {
     version: Option<i64>,
 
     /// Seconds to wait at each step, such as for a new member to catch up.
-    #[arg(long, default_value_t = 120, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
-    wait: u32,
+    #[arg(long, default_value = "120", value_name = "SECONDS", value_parser = duration::parse_positive)]
+    wait: Duration,
 
     #[command(flatten)]
     options: Options,
@@ -176,8 +177,7 @@ impl Cluster {
                 it.change.begin(admin).await?.promote(it.id).await.map(change_output)
             }
             Cluster::TransferLeader(it) => {
-                let limit = Duration::from_secs(it.wait.into());
-                cluster::transfer_leader(admin, it.id, limit).await.map(transfer_output)
+                cluster::transfer_leader(admin, it.id, it.wait).await.map(transfer_output)
             }
         }
     }
@@ -185,7 +185,7 @@ impl Cluster {
 
 impl ChangeOptions {
     async fn begin<'a>(&self, admin: &'a mut Admin) -> CommandResult<Change<'a>> {
-        let limit = Duration::from_secs(self.wait.into());
+        let limit = self.wait;
         let options =
             cluster::ChangeOptions { dry_run: self.dry_run, version: self.version, limit };
         Change::begin(admin, options).await

@@ -144,6 +144,7 @@ fn parse_address(text: &str) -> Result<Address, &'static str> {
 }
 
 fn parse_interval(text: &str) -> Result<Duration, &'static str> {
-    let seconds = text.parse().ok().filter(|seconds| (0.1..=3600.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or("expected seconds from 0.1 to 3600")
+    let interval = crate::common::duration::parse(text)?;
+    let is_valid = (Duration::from_millis(100)..=Duration::from_secs(3600)).contains(&interval);
+    is_valid.then_some(interval).ok_or("expected seconds from 0.1 to 3600")
 }

@@ -16,6 +16,7 @@ use rookeeper_recipes::Error;
 use self::supervisor::{StopPolicy, Supervisor};
 use super::context::CommandContext;
 use super::{FAILED, Outcome, reject_options};
+use crate::common::duration;
 
 pub use self::guarded::Guarded;
 
@@ -31,8 +32,8 @@ const LINE_BYTES_MAX: usize = 4096;
 pub(super) struct ChildCommand {
     /// Seconds between SIGTERM and SIGKILL when the command is stopped [default: 10, or until the
     /// session can expire].
-    #[arg(long, value_name = "SECONDS")]
-    grace: Option<u64>,
+    #[arg(long, value_name = "SECONDS", value_parser = duration::parse)]
+    grace: Option<Duration>,
 
     /// If the lock, leadership or item is lost, print a warning and leave the command running.
     #[arg(long = "no-kill", alias = "warn")]
@@ -119,7 +120,7 @@ impl ChildCommand {
     ) -> Result<ChildExit, String> {
         let policy = match self.grace {
             _ if self.warn => StopPolicy::Wait,
-            Some(seconds) => StopPolicy::KillAfter(Duration::from_secs(seconds)),
+            Some(grace) => StopPolicy::KillAfter(grace),
             None => StopPolicy::KillBeforeExpiry,
         };
         Supervisor::new(context, policy).run(&self.command, environment, child_io, lost).await

@@ -149,9 +149,9 @@ impl<'c> Supervisor<'c> {
             report_without_blocking(&format!(
                 "--grace {} can overlap with the next holder, which may start {:.1} s after \
                  SIGTERM if this process is cut off; a session timeout of {} s avoids that",
-                grace.as_secs(),
+                grace.as_secs_f64(),
                 notice.as_secs_f32(),
-                grace.saturating_mul(TIMEOUT_PARTS).as_secs(),
+                grace.saturating_mul(TIMEOUT_PARTS).as_secs_f64(),
             ));
         }
     }

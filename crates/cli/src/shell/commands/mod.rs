@@ -156,10 +156,7 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
     let words = &old_syntax::translate(words);
     let name = words.first().map_or("", String::as_str);
     let Some(command) = find(name) else {
-        eprint_line("ZooKeeper -server host:port -client-configuration properties-file cmd args");
-        all().for_each(|command| eprint_line(&format!("\t{}", command.usage())));
-        let text = format!("Command not found: Command not found {name}{}", help::hint(name));
-        return Err(CommandError::new(text).with_exit_code(COMMAND_NOT_FOUND));
+        return Err(report_unknown(shell, name).with_exit_code(COMMAND_NOT_FOUND));
     };
     if words.get(1).is_some_and(|option| option == "--help") {
         help::describe(command);
@@ -181,7 +178,11 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
     // A password may look like an option or a path.
     let has_password = name == "addauth";
     let args = command.options.parse(words);
-    let args = args.map_err(|text| if has_password { command.usage() } else { text });
+    let args = args.map_err(|text| match text.split_once("Exception: ") {
+        _ if has_password => command.usage(),
+        Some((_, cause)) if shell.is_interactive => format!("{cause}\n{}", command.usage()),
+        _ => text,
+    });
     let args = args.map_err(|text| CommandError::new(text).with_exit_code(exit_code))?;
     if args.words.len() <= command.words_min {
         return Err(CommandError::new(command.usage()));
@@ -221,6 +222,19 @@ pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
         "whoami" => error.requiring(name, "3.7"),
         _ => error,
     })
+}
+
+/// Scripts get the text of Apache's shell. At a prompt, its usage would bury the hint.
+fn report_unknown(shell: &Shell, name: &str) -> CommandError {
+    let hint = help::hint(name);
+    if shell.is_interactive {
+        let hint = if hint.is_empty() { "\n`help` lists the commands." } else { &hint };
+        return CommandError::new(format!("Command not found: {name}{hint}"));
+    }
+
+    eprint_line("ZooKeeper -server host:port -client-configuration properties-file cmd args");
+    all().for_each(|command| eprint_line(&format!("\t{}", command.usage())));
+    CommandError::new(format!("Command not found: Command not found {name}{hint}"))
 }
 
 /// Parses a number. The error has the text of Java's `NumberFormatException`.

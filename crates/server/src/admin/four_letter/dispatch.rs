@@ -10,6 +10,7 @@ use tree::ConnId;
 
 use super::cause::{recheck, report_findings};
 use super::text::truncation_notice;
+use super::usage::answer_usage;
 use super::{
     BoundedText, CONNECTION_STATS_RESET, IMOK, NOT_SERVING, SERVER_STATS_RESET, Word, answer, conf,
     cons, dirs, dump, envi, hash, isro, mntr, srvr, stat, trace_mask, wchc, wchp, wchs,
@@ -34,9 +35,9 @@ fn lane(word: Word) -> Option<Lane> {
 }
 
 /// True if an I/O thread must use [`answer_slow_word`] for the word.
-pub(crate) fn is_slow_word(status: &StatusCollector, word: Word, after: &[u8]) -> bool {
+pub(crate) fn is_slow_word(word: Word, after: &[u8]) -> bool {
     let is_history = word == Word::Srvr && after.starts_with(HISTORY);
-    status.whitelist.allows(word) && (is_history || word == Word::Wchs || lane(word).is_some())
+    is_history || word == Word::Wchs || lane(word).is_some()
 }
 
 /// Returns the response to a word without holding up the calling thread.
@@ -68,17 +69,13 @@ pub(crate) async fn answer_recheck(
     format!("{srvr}{}", report_findings(&status, peer))
 }
 
-/// Returns the response to a word. `after` holds the bytes that followed the word.
+/// Returns the response to an allowed word. `after` holds the bytes that followed the word.
 pub(crate) fn answer_word(
     status: &StatusCollector,
     requester: ConnId,
     word: Word,
     after: &[u8],
 ) -> String {
-    if !status.whitelist.allows(word) {
-        return word.not_in_whitelist();
-    }
-
     let bytes_max = headroom::answer_bytes_max();
     match (word, status.mode()) {
         (Word::Ruok, _) => IMOK.into(),
@@ -90,6 +87,7 @@ pub(crate) fn answer_word(
             mask.to_string()
         }
         (Word::Envi, _) => answer(bytes_max, |out| envi(out, &status.environment)),
+        (Word::Srvr, _) if after.starts_with(Question::Usage.suffix()) => answer_usage(status),
         (_, None) => NOT_SERVING.into(),
         (Word::Crst, _) => {
             status.reset_connections();

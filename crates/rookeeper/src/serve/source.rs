@@ -1,0 +1,75 @@
+//! Where `rookeeper server` takes its configuration from.
+
+use std::path::PathBuf;
+
+use cli::common::server_config::{read_command_line, read_config, read_default_config};
+use config::{CommandLine, ConfigError, ServerConfig};
+
+/// The arguments that choose the configuration.
+pub(super) struct Source {
+    /// The operands, and the flags of a JVM.
+    pub(super) words: Vec<String>,
+    pub(super) file: Option<String>,
+    pub(super) port: Option<String>,
+    pub(super) temporary_dir: Option<PathBuf>,
+}
+
+/// The forms of the command line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Form {
+    Plain,
+    PortAndDirectory,
+    File,
+    Temporary,
+}
+
+impl Source {
+    pub(super) fn read(&self) -> Result<(ServerConfig, Form), ConfigError> {
+        let mut line = read_command_line(&self.words)?;
+        self.check(&line).map_err(|text| ConfigError::Usage(text.to_owned()))?;
+        line.operands.extend(self.file.clone());
+
+        if let Some(dir) = &self.temporary_dir {
+            return Ok((ServerConfig::temporary(dir, &line)?, Form::Temporary));
+        }
+
+        let config = match self.port.as_deref().map(str::parse) {
+            Some(Ok(port)) => read_default_config(port, &line)?,
+            Some(Err(_)) => return Err(ConfigError::Usage("--port takes 0 to 65535".to_owned())),
+            None => read_config(&line)?,
+        };
+        let form = match line.operands.len() {
+            0 => Form::Plain,
+            1 => Form::File,
+            _ => Form::PortAndDirectory,
+        };
+        Ok((with_heap_warning(config, &line), form))
+    }
+
+    /// Rejects the arguments that would have no effect.
+    fn check(&self, line: &CommandLine) -> Result<(), &'static str> {
+        // A JVM takes `-p` for its module path, so the server would start on another port.
+        let is_port = |pair: &[String]| pair[0] == "-p" && pair[1].parse::<u16>().is_ok();
+        if self.words.windows(2).any(is_port) {
+            return Err("write --port in place of -p");
+        }
+
+        let has_operands = !line.operands.is_empty();
+        if self.file.is_some() && has_operands {
+            return Err("--config takes the place of the operands");
+        }
+        if self.port.is_some() && (has_operands || self.file.is_some()) {
+            return Err("--port is for a server without operands; in a zoo.cfg, set clientPort");
+        }
+        if self.port.is_some() && self.temporary_dir.is_some() {
+            return Err("--temporary chooses a free port, and takes no --port");
+        }
+        Ok(())
+    }
+}
+
+/// Adds the notice that depends on this process's memory limit.
+pub(super) fn with_heap_warning(mut config: ServerConfig, line: &CommandLine) -> ServerConfig {
+    config.notices.extend(config.heap_limit_warning(line, server::has_memory_limit));
+    config
+}
