@@ -14,6 +14,7 @@ pub(crate) mod jobs;
 
 use std::collections::HashSet;
 use std::marker::PhantomData;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ pub use item::QueueItem;
 pub use order::{ById, ByPriority, Delayed, Fifo, Kazoo, Order, Plain};
 
 use listing::Listing;
-use order::{in_order, unix_time_ms};
+use order::{in_order, is_of_another_order, unix_time_ms};
 
 /// A thousand years, used when a delay overflows the clock.
 const DELAY_MAX: Duration = Duration::from_secs(1000 * 365 * 24 * 60 * 60);
@@ -74,6 +75,7 @@ pub struct Queue<O = Fifo> {
     items_max: i32,
     attempts_max: i32,
     listing: Arc<Mutex<Listing>>,
+    has_warned_of_order: Arc<AtomicBool>,
     order: PhantomData<O>,
 }
 
@@ -100,6 +102,7 @@ impl<O: Order> Queue<O> {
             items_max: i32::MAX,
             attempts_max: i32::MAX,
             listing: Arc::default(),
+            has_warned_of_order: Arc::default(),
             order: PhantomData,
         }
     }
@@ -260,6 +263,8 @@ impl<O: Order> Queue<O> {
             if !waits {
                 return Ok(None);
             }
+            self.warn_of_other_order(&lookup.children.names);
+
             let mut change = lookup.change;
             tokio::select! {
                 biased;
@@ -267,6 +272,16 @@ impl<O: Order> Queue<O> {
                 _ = change.next() => {}
                 () = session.sleep(until(now_ms, next_ms)) => {}
             }
+        }
+    }
+
+    /// Warns once if this consumer is about to wait beside items that it never takes.
+    fn warn_of_other_order(&self, names: &[String]) {
+        if let Some(name) = names.iter().find(|name| is_of_another_order::<O>(name))
+            && !self.has_warned_of_order.swap(true, Ordering::Relaxed)
+        {
+            let item = join(&self.dir, name);
+            tracing::warn!(item, "queue item of another kind; this consumer never takes it");
         }
     }
 

@@ -158,6 +158,12 @@ pub(super) fn unix_time_ms(time: SystemTime) -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
+/// True if `name` is that of an item which only a queue of another order takes.
+pub(super) fn is_of_another_order<O: Order>(name: &str) -> bool {
+    let ranks = [Fifo::rank, ById::rank, ByPriority::rank, Plain::rank, Kazoo::rank];
+    O::rank(name).is_none() && ranks.iter().any(|rank| rank(name).is_some())
+}
+
 /// Sorts items by rank and then by sequence number, allowing for wraparound.
 pub(super) fn in_order<O: Order>(names: &[String]) -> Vec<(i64, &str)> {
     let mut items: Vec<((i64, i32), &str)> =
