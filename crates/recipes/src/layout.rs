@@ -33,6 +33,15 @@ impl Layout {
         }
     }
 
+    /// Returns the markers of the earlier waiters that block a lock. kazoo's lock has the name of
+    /// its write lock, so no check could keep it from a path with readers. It waits for them.
+    pub(crate) fn lock_waits_for(self) -> [&'static str; 2] {
+        match self {
+            Layout::Curator => [self.lock(); 2],
+            Layout::Kazoo => [self.lock(), self.read()],
+        }
+    }
+
     pub(crate) fn write(self) -> &'static str {
         match self {
             Layout::Curator => "__WRIT__",

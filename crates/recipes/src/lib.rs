@@ -18,7 +18,8 @@
 //! # Interoperability
 //! Recipes use the znode names and data formats of Curator, so Rust and Java processes can share
 //! them. Those that take a [`Layout`] can also be shared with kazoo (Python). Each type names its
-//! counterpart.
+//! counterpart. A lock or election fails if another [`LockKind`] uses its path, and its holder logs
+//! a warning if one appears later.
 //!
 //! # Locks can be lost
 //! If a client is out of contact for a whole session timeout, its session expires and its locks
@@ -87,6 +88,7 @@ pub use groups::shards::{Shard, Shards};
 pub use layout::Layout;
 pub use locks::barrier::{Barrier, BarrierGuard, DoubleBarrier};
 pub use locks::election::{Candidate, LeaderSelector};
+pub use locks::kind::LockKind;
 pub use locks::latch::{LeaderLatch, Role, Roles};
 pub use locks::multi::{MultiLock, MultiLockGuard};
 pub use locks::mutex::{LockGuard, Mutex};

@@ -128,6 +128,18 @@ fn what_no_caller_sees_is_logged() -> Result<()> {
         ensure!(Queue::new(&sessions, "/q").try_take().await?.is_none());
         log.wait_for(["set aside", "/q/queue-0000000000"]).await?;
 
+        client.create("/q/qn-", b"raw").sequential().await?;
+        let queue = Queue::new(&sessions, "/q");
+        tokio::select! {
+            taken = queue.take() => anyhow::bail!("an item of another kind was taken: {taken:?}"),
+            logged = log.wait_for(["item of another kind", "/q/qn-"]) => logged?,
+        }
+
+        let mut leader = LeaderLatch::new(&sessions, "/e", "me");
+        leader.leading().await?;
+        client.create("/e/lock-", b"").sequential().await?;
+        log.wait_for(["participant of another kind", "/e/lock-"]).await?;
+
         server.kill9()?;
         log.wait_for(["WARN", "disconnected"]).await
     })

@@ -89,3 +89,8 @@ impl OwnedNode {
         }
     }
 }
+
+/// Returns true if `owner` is a session id, and not zero or a container or TTL marker.
+pub(crate) fn is_ephemeral(owner: i64) -> bool {
+    owner != 0 && owner != i64::MIN && owner >> 56 != -1
+}

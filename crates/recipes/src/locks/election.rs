@@ -7,17 +7,23 @@ use std::future::Future;
 
 use crate::error::Error;
 use crate::layout::Layout;
-use crate::locks::mutex::LockGuard;
+use crate::locks::kind::LockKind;
+use crate::locks::kind_check::KindCheck;
+use crate::locks::mutex::{LockGuard, WaitQueue};
 use crate::locks::waiter::{WaiterNode, in_order};
 use crate::sessions::{SessionHandle, Sessions, join};
+
+/// The text before the sequence number in the znode names of Curator's `LeaderLatch`.
+const LATCH_MARKER: &str = "latch-";
 
 /// One candidate's view of an election.
 #[derive(Clone, Debug)]
 pub(super) struct Election {
     sessions: Sessions,
     pub(super) dir: String,
-    /// The text before the sequence number in each candidate's znode name.
-    marker: &'static str,
+    layout: Layout,
+    /// If true, the znodes have the names of Curator's `LeaderLatch`, whatever the layout.
+    pub(super) is_latch: bool,
     id: String,
     pub(super) priority: u32,
 }
@@ -34,19 +40,32 @@ pub struct Candidate {
 }
 
 impl Election {
-    pub(super) fn new(sessions: &Sessions, path: &str, id: &str, marker: &'static str) -> Election {
+    pub(super) fn new(sessions: &Sessions, path: &str, id: &str) -> Election {
         let sessions = sessions.clone();
         let dir = path.to_owned();
         let id = id.to_owned();
-        Election { sessions, dir, marker, id, priority: 0 }
+        Election { sessions, dir, layout: Layout::default(), is_latch: false, id, priority: 0 }
+    }
+
+    fn wait_queue(&self) -> WaitQueue<'_> {
+        if !self.is_latch {
+            return WaitQueue::of_lock(&self.dir, self.layout);
+        }
+        let marker = LATCH_MARKER;
+        WaitQueue { dir: &self.dir, kind: LockKind::Latch, marker, waits_for: [marker; 2] }
+    }
+
+    /// Returns the text before the sequence number in each candidate's znode name.
+    fn marker(&self) -> &'static str {
+        self.wait_queue().marker
     }
 
     /// Waits for leadership.
     pub(super) async fn acquire(&self) -> Result<LockGuard, Error> {
         // Curator sorts by the text after the last marker, so it ignores the priority prefix.
         let marker = match self.priority {
-            0 => self.marker.to_owned(),
-            priority => format!("p{priority}-{}", self.marker),
+            0 => self.marker().to_owned(),
+            priority => format!("p{priority}-{}", self.marker()),
         };
         self.sessions
             .run_across_sessions(|session| Box::pin(self.acquire_in(session, &marker)))
@@ -54,11 +73,13 @@ impl Election {
     }
 
     async fn acquire_in(&self, session: SessionHandle, marker: &str) -> Result<LockGuard, Error> {
+        let WaitQueue { dir, kind, waits_for, .. } = self.wait_queue();
         loop {
             // An empty id defaults to the session's name, which is usually the host name.
             let id = if self.id.is_empty() { session.name.as_ref() } else { self.id.as_str() };
-            let node = WaiterNode::create(&session, &self.dir, marker, id.as_bytes()).await?;
-            match node.wait_until_first(&[self.marker]).await {
+            let kind_check = KindCheck::new(dir, kind);
+            let node = WaiterNode::create(&session, dir, marker, id.as_bytes(), kind_check).await?;
+            match node.wait_until_first(&waits_for).await {
                 Err(Error::Lost { .. }) => {}
                 Ok(()) if self.is_outranked(&session).await? => drop(node.delete().await?),
                 waited => return waited.map(|()| LockGuard::new(node)),
@@ -69,13 +90,13 @@ impl Election {
     /// Returns true if a candidate with a higher priority is waiting. This one must then requeue.
     async fn is_outranked(&self, session: &SessionHandle) -> Result<bool, Error> {
         let names = session.children(&self.dir).await?;
-        Ok(names.iter().any(|name| priority(name, self.marker) > self.priority))
+        Ok(names.iter().any(|name| priority(name, self.marker()) > self.priority))
     }
 
     pub(super) async fn candidates(&self) -> Result<Vec<Candidate>, Error> {
         let session = self.sessions.current();
         let mut candidates = Vec::new();
-        for waiter in in_order(&session.children(&self.dir).await?, &[self.marker]) {
+        for waiter in in_order(&session.children(&self.dir).await?, &[self.marker()]) {
             let path = join(&self.dir, &waiter.name);
             // The znode may have been deleted since the listing.
             if let Some(node) = session.get(&path).await? {
@@ -96,7 +117,8 @@ fn priority(name: &str, marker: &str) -> u32 {
 
 /// A leader election that runs a task while this process is the leader.
 ///
-/// Compatible with Curator's `LeaderSelector` and kazoo's `Election`.
+/// Compatible with Curator's `LeaderSelector`. To share a path with kazoo's `Election`, set the
+/// [`layout`](Self::layout); with a `LeaderLatch`, use [`latch_layout`](Self::latch_layout).
 ///
 /// # Examples
 /// ```
@@ -118,14 +140,22 @@ impl LeaderSelector {
     /// Returns a candidate named `id` for the election at `path`.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str, id: &str) -> LeaderSelector {
-        LeaderSelector(Election::new(sessions, path, id, Layout::Curator.lock()))
+        LeaderSelector(Election::new(sessions, path, id))
     }
 
     /// Selects the znode layout, to share the election with clients of another library.
     #[must_use]
     pub fn layout(mut self, layout: Layout) -> LeaderSelector {
-        self.0.marker = layout.lock();
+        self.0.layout = layout;
         self.0.sessions = layout.sessions(self.0.sessions);
+        self
+    }
+
+    /// Uses the znode names of a [`LeaderLatch`](crate::LeaderLatch) in place of any
+    /// [layout](Self::layout), to share the election with latches in Rust or Curator.
+    #[must_use]
+    pub fn latch_layout(mut self) -> LeaderSelector {
+        self.0.is_latch = true;
         self
     }
 

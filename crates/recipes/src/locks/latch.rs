@@ -34,7 +34,8 @@ impl Role {
 
 /// A leader election that runs in the background and reports this candidate's role.
 ///
-/// Compatible with Curator's `LeaderLatch`.
+/// Compatible with Curator's `LeaderLatch`. A `LeaderSelector` can share its path only with
+/// [`latch_layout`](crate::LeaderSelector::latch_layout).
 ///
 /// # Examples
 /// ```
@@ -85,7 +86,8 @@ impl LeaderLatch {
     /// Joins the election at `path` as `id`, with a
     /// [priority](crate::LeaderSelector::priority).
     pub fn with_priority(sessions: &Sessions, path: &str, id: &str, priority: u32) -> LeaderLatch {
-        let mut election = Election::new(sessions, path, id, "latch-");
+        let mut election = Election::new(sessions, path, id);
+        election.is_latch = true;
         election.priority = priority;
 
         let (sender, role) = watch::channel(ReportedRole::FOLLOWING);

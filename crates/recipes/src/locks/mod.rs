@@ -1,5 +1,7 @@
 //! Recipes that make a process wait for others: locks, semaphores, elections and barriers.
 
+pub(crate) mod kind;
+mod kind_check;
 mod waiter;
 
 pub(crate) mod multi;

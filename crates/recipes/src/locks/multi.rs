@@ -49,7 +49,7 @@ async fn acquire_in_order(locks: &[Mutex]) -> Result<Option<Vec<LockGuard>>, Err
     let mut held: Vec<LockGuard> = Vec::new();
     let mut last: Option<&Mutex> = None;
     for lock in locks {
-        let is_same = last.is_some_and(|last| (&last.dir, last.marker) == (&lock.dir, lock.marker));
+        let is_same = last.is_some_and(|last| (&last.dir, last.layout) == (&lock.dir, lock.layout));
         // A lock that is listed twice shares one guard.
         let again = held.last().filter(|_| is_same).cloned();
         let next = match again {

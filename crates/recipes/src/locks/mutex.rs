@@ -10,6 +10,8 @@ use rookeeper_client::{State, Status, Zxid};
 
 use crate::error::{At, Error};
 use crate::layout::Layout;
+use crate::locks::kind::LockKind;
+use crate::locks::kind_check::KindCheck;
 use crate::locks::waiter::{WaiterNode, in_order};
 use crate::sessions::{SessionHandle, Sessions, join};
 
@@ -38,21 +40,20 @@ const REVOKE: &[u8] = b"__REVOKE__";
 pub struct Mutex {
     sessions: Sessions,
     pub(super) dir: String,
-    pub(super) marker: &'static str,
+    pub(super) layout: Layout,
 }
 
 impl Mutex {
     /// Returns a handle to the lock at `path`. Do not use the path for anything else.
     #[must_use]
     pub fn new(sessions: &Sessions, path: &str) -> Mutex {
-        let marker = Layout::Curator.lock();
-        Mutex { sessions: sessions.clone(), dir: path.to_owned(), marker }
+        Mutex { sessions: sessions.clone(), dir: path.to_owned(), layout: Layout::default() }
     }
 
     /// Selects the znode layout, to share the lock with clients of another library.
     #[must_use]
     pub fn layout(mut self, layout: Layout) -> Mutex {
-        self.marker = layout.lock();
+        self.layout = layout;
         self.sessions = layout.sessions(self.sessions);
         self
     }
@@ -81,7 +82,7 @@ impl Mutex {
     }
 
     fn wait_queue(&self) -> WaitQueue<'_> {
-        WaitQueue { dir: &self.dir, marker: self.marker, waits_for: [self.marker; 2] }
+        WaitQueue::of_lock(&self.dir, self.layout)
     }
 
     /// Returns the znode paths of the holder and all waiters, in queue order.
@@ -90,7 +91,7 @@ impl Mutex {
     /// Returns an error if the znodes cannot be listed.
     pub async fn participants(&self) -> Result<Vec<String>, Error> {
         let names = self.sessions.current().children(&self.dir).await?;
-        let waiters = in_order(&names, &[self.marker]);
+        let waiters = in_order(&names, &[self.layout.lock()]);
         Ok(waiters.iter().map(|waiter| join(&self.dir, &waiter.name)).collect())
     }
 
@@ -113,13 +114,23 @@ impl Mutex {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WaitQueue<'l> {
     pub(crate) dir: &'l str,
+    pub(crate) kind: LockKind,
     /// The text before the sequence number in this waiter's znode name.
     pub(crate) marker: &'static str,
     /// The markers of the earlier waiters that block this one.
     pub(crate) waits_for: [&'static str; 2],
 }
 
-impl WaitQueue<'_> {
+impl<'l> WaitQueue<'l> {
+    /// Returns the wait queue of a mutex, which a `LeaderSelector` shares.
+    pub(crate) fn of_lock(dir: &'l str, layout: Layout) -> WaitQueue<'l> {
+        let kind = match layout {
+            Layout::Curator => LockKind::Mutex,
+            Layout::Kazoo => LockKind::KazooLock,
+        };
+        WaitQueue { dir, kind, marker: layout.lock(), waits_for: layout.lock_waits_for() }
+    }
+
     pub(crate) async fn acquire(self, sessions: &Sessions) -> Result<LockGuard, Error> {
         sessions.run_across_sessions(|session| Box::pin(self.wait(session))).await
     }
@@ -148,7 +159,9 @@ impl WaitQueue<'_> {
     }
 
     async fn join(self, session: &SessionHandle) -> Result<WaiterNode, Error> {
-        WaiterNode::create(session, self.dir, self.marker, session.name.as_bytes()).await
+        let kind_check = KindCheck::new(self.dir, self.kind);
+        WaiterNode::create(session, self.dir, self.marker, session.name.as_bytes(), kind_check)
+            .await
     }
 }
 
@@ -189,8 +202,15 @@ impl LockGuard {
     ///
     /// This happens when the session is out of contact for its whole timeout, ends or moves to a
     /// read-only server, or when the znode is deleted.
+    ///
+    /// Meanwhile, this logs a warning if a participant of another [`LockKind`] appears on the path.
     pub async fn lost(&self) {
-        self.0.owned.lost().await;
+        let WaiterNode { owned, kind_check, .. } = self.node();
+        tokio::select! {
+            biased;
+            () = owned.lost() => {}
+            never = Box::pin(kind_check.warn_of_others(&owned.session)) => match never {},
+        }
     }
 
     /// Waits until another client requests a release ([`Mutex::revoke`]), or the znode is gone.

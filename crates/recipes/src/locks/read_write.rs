@@ -4,6 +4,7 @@ use std::ops::Deref;
 
 use crate::error::Error;
 use crate::layout::Layout;
+use crate::locks::kind::LockKind;
 use crate::locks::mutex::{LockGuard, WaitQueue};
 use crate::locks::waiter::WaiterNode;
 use crate::sessions::Sessions;
@@ -84,12 +85,20 @@ impl ReadWriteLock {
 
     fn read_queue(&self) -> WaitQueue<'_> {
         let marker = self.layout.read();
-        WaitQueue { dir: &self.dir, marker, waits_for: [self.layout.write(); 2] }
+        WaitQueue { dir: &self.dir, kind: self.kind(), marker, waits_for: [self.layout.write(); 2] }
     }
 
     fn write_queue(&self) -> WaitQueue<'_> {
         let marker = self.layout.write();
-        WaitQueue { dir: &self.dir, marker, waits_for: [self.layout.read(), marker] }
+        let waits_for = [self.layout.read(), marker];
+        WaitQueue { dir: &self.dir, kind: self.kind(), marker, waits_for }
+    }
+
+    fn kind(&self) -> LockKind {
+        match self.layout {
+            Layout::Curator => LockKind::ReadWrite,
+            Layout::Kazoo => LockKind::KazooLock,
+        }
     }
 }
 

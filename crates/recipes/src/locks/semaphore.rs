@@ -7,6 +7,8 @@ use rookeeper_client::ReadError;
 
 use crate::error::{At, Error};
 use crate::layout::Layout;
+use crate::locks::kind::LockKind;
+use crate::locks::kind_check::KindCheck;
 use crate::locks::mutex::{LockGuard, Mutex};
 use crate::locks::waiter::WaiterNode;
 use crate::sessions::{SessionHandle, Sessions, join, name_of};
@@ -27,6 +29,7 @@ use crate::sessions::{SessionHandle, Sessions, join, name_of};
 pub struct Semaphore {
     sessions: Sessions,
     path: String,
+    kind: LockKind,
     /// Held by the contender that is next in line for a lease.
     turn: Mutex,
     leases: String,
@@ -40,7 +43,8 @@ impl Semaphore {
         let turn = Mutex::new(sessions, &join(path, "locks"));
         let sessions = sessions.clone();
         let path = path.to_owned();
-        Semaphore { sessions, turn, leases: join(&path, "leases"), path, leases_max }
+        let leases = join(&path, "leases");
+        Semaphore { sessions, path, kind: LockKind::Semaphore, turn, leases, leases_max }
     }
 
     /// Selects the znode layout, to share the semaphore with clients of another library.
@@ -53,7 +57,8 @@ impl Semaphore {
                 let turn = Mutex::new(&sessions, &format!("{path}-__lock__")).layout(layout);
                 let sessions = layout.sessions(sessions);
                 let leases = path.clone();
-                Semaphore { sessions, path, turn, leases, leases_max }
+                let kind = LockKind::KazooSemaphore;
+                Semaphore { sessions, path, kind, turn, leases, leases_max }
             }
         }
     }
@@ -68,6 +73,8 @@ impl Semaphore {
     }
 
     async fn acquire_in(&self, session: SessionHandle) -> Result<LockGuard, Error> {
+        self.reject_other_kinds(&session).await?;
+
         loop {
             let turn = self.turn.acquire().await?;
             let lease = self.create_lease(&session).await?;
@@ -95,6 +102,8 @@ impl Semaphore {
     }
 
     async fn try_acquire_in(&self, session: SessionHandle) -> Result<Option<LockGuard>, Error> {
+        self.reject_other_kinds(&session).await?;
+
         let Some(turn) = self.turn.try_acquire().await? else { return Ok(None) };
         let lease = self.create_lease(&session).await?;
         let is_free = session.children(&self.leases).await?.len() <= self.leases_max;
@@ -106,8 +115,16 @@ impl Semaphore {
         Ok(lease.owned.check_session().is_ok().then(|| LockGuard::new(lease)))
     }
 
+    /// Runs before any znode is created. The parent of the leases would outlast a failed attempt,
+    /// and make the rightful users of the path fail in turn.
+    async fn reject_other_kinds(&self, session: &SessionHandle) -> Result<(), Error> {
+        KindCheck::new(&self.path, self.kind).list_and_reject_others(session).await
+    }
+
     async fn create_lease(&self, session: &SessionHandle) -> Result<WaiterNode, Error> {
-        WaiterNode::create(session, &self.leases, "lease-", session.name.as_bytes()).await
+        let kind_check = KindCheck::new(&self.path, self.kind);
+        let data = session.name.as_bytes();
+        WaiterNode::create(session, &self.leases, "lease-", data, kind_check).await
     }
 
     /// Waits until the number of leases is within the limit.

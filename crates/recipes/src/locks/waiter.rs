@@ -13,6 +13,7 @@ use rookeeper_client::{DeleteError, ReadError, RequestError, Zxid};
 
 use crate::error::{At, Error};
 use crate::internal::owned_node::OwnedNode;
+use crate::locks::kind_check::KindCheck;
 use crate::sessions::{SessionHandle, join, name_of};
 
 /// One million below the point where sequence numbers turn negative, which other libraries sort
@@ -51,22 +52,12 @@ pub(crate) fn in_order(names: &[String], markers: &[&str]) -> Vec<Waiter> {
     waiters
 }
 
-/// The groups of markers that wait for each other: mutex, read-write lock, leader latch and kazoo.
-/// Recipes of different groups on one path would not exclude each other.
-const KINDS: [&[&str]; 4] =
-    [&["lock-"], &["__READ__", "__WRIT__"], &["latch-"], &["__lock__", "__rlock__"]];
-
-/// Returns true if `name` belongs to a recipe that ignores `markers`. `leases` is a semaphore's.
-fn is_of_another_kind(name: &str, markers: &[&str]) -> bool {
-    let others = KINDS.iter().filter(|kind| !kind.iter().any(|marker| markers.contains(marker)));
-    name == "leases" || others.into_iter().any(|kind| Waiter::parse(name, kind).is_some())
-}
-
 /// This client's znode in a wait queue.
 #[derive(Debug)]
 pub(crate) struct WaiterNode {
     pub(crate) owned: OwnedNode,
     dir: String,
+    pub(crate) kind_check: KindCheck,
     /// The zxid that created the znode.
     pub(crate) fencing_token: Zxid,
     number: i32,
@@ -80,6 +71,7 @@ impl WaiterNode {
         dir: &str,
         marker: &str,
         data: &[u8],
+        kind_check: KindCheck,
     ) -> Result<WaiterNode, Error> {
         let wanted = join(dir, marker);
         let create = session.create(&wanted, data).ephemeral().sequential().protected();
@@ -95,7 +87,7 @@ impl WaiterNode {
             );
         }
 
-        Ok(WaiterNode::at(session, dir, (created.path, created.stat.czxid), number))
+        Ok(WaiterNode::at(session, dir, (created.path, created.stat.czxid), number, kind_check))
     }
 
     /// Creates a znode with another marker and the same sequence number and fencing token as
@@ -110,7 +102,9 @@ impl WaiterNode {
         let wanted = join(dir, &format!("{marker}{number:010}"));
         let create = session.create(&wanted, session.name.as_bytes()).ephemeral().protected();
         let created = create.await.at(&wanted)?;
-        Ok(WaiterNode::at(session, dir, (created.path, before.fencing_token), number))
+
+        let kind_check = KindCheck::new(dir, before.kind_check.kind);
+        Ok(WaiterNode::at(session, dir, (created.path, before.fencing_token), number, kind_check))
     }
 
     fn at(
@@ -118,41 +112,26 @@ impl WaiterNode {
         dir: &str,
         (path, fencing_token): (String, Zxid),
         number: i32,
+        kind_check: KindCheck,
     ) -> WaiterNode {
         let owned = OwnedNode { session: session.clone(), path };
-        WaiterNode { owned, dir: dir.to_owned(), fencing_token, number, is_deleted: false }
+        let dir = dir.to_owned();
+        WaiterNode { owned, dir, kind_check, fencing_token, number, is_deleted: false }
     }
 
     /// Returns the path of the closest earlier waiter with one of `markers`. Fails if this waiter's
-    /// znode is gone.
+    /// znode is gone, or another kind of recipe uses the path.
     async fn predecessor(&self, markers: &[&str]) -> Result<Option<String>, Error> {
         let names = self.owned.session.children(&self.dir).await?;
         if !names.iter().any(|name| name == name_of(&self.owned.path)) {
             return Err(Error::Lost { path: self.owned.path.clone() });
         }
 
-        let mut last: Option<Waiter> = None;
-        for name in &names {
-            match Waiter::parse(name, markers) {
-                None if is_of_another_kind(name, markers) => {
-                    let path = join(&self.dir, name);
-                    return Err(Error::foreign(
-                        &path,
-                        "the znode belongs to a different recipe or layout",
-                    ));
-                }
-                None => {}
-                Some(waiter) => {
-                    let distance = waiter.distance_from(self.number);
-                    if distance < 0
-                        && last.as_ref().is_none_or(|it| distance > it.distance_from(self.number))
-                    {
-                        last = Some(waiter);
-                    }
-                }
-            }
-        }
+        self.kind_check.reject_others(&self.owned.session, &names).await?;
 
+        let waiters = names.iter().filter_map(|name| Waiter::parse(name, markers));
+        let earlier = waiters.filter(|waiter| waiter.distance_from(self.number) < 0);
+        let last = earlier.max_by_key(|waiter| waiter.distance_from(self.number));
         Ok(last.map(|waiter| join(&self.dir, &waiter.name)))
     }
 
@@ -230,20 +209,6 @@ mod tests {
         assert_eq!(numbers(&names, &["lock-"]), [3, 7]);
         let names = ["a__READ__0000000002", "b__WRIT__0000000001"];
         assert_eq!(numbers(&names, &["__READ__", "__WRIT__"]), [1, 2]);
-    }
-
-    #[test]
-    fn detects_waiters_of_other_recipes() {
-        for (name, expected) in [
-            ("_c_1-lock-0000000007", false),
-            ("something else", false),
-            ("_c_1-__READ__0000000007", true),
-            ("x__lock__0000000001", true),
-            ("leases", true),
-        ] {
-            assert_eq!(is_of_another_kind(name, &["lock-"]), expected, "{name}");
-        }
-        assert!(!is_of_another_kind("a__READ__0000000002", &["__WRIT__"]));
     }
 
     #[test]

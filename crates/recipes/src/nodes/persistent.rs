@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use crate::error::{At, Error};
 use crate::internal::failures::Failures;
 use crate::internal::named_ephemeral::NamedEphemeral;
+use crate::internal::owned_node::is_ephemeral;
 use crate::internal::task::Task;
 use crate::sessions::{SessionHandle, Sessions};
 
@@ -167,11 +168,6 @@ async fn create(
             Ok((_, mut change)) => drop(change.next().await),
         }
     }
-}
-
-/// Returns true if `owner` is a session id, and not zero or a container or TTL marker.
-fn is_ephemeral(owner: i64) -> bool {
-    owner != 0 && owner != i64::MIN && owner >> 56 != -1
 }
 
 /// Maintains the znode for the duration of one session.
