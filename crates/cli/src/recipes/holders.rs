@@ -1,9 +1,10 @@
-//! Finds out who holds a lock, for the messages of `rookeeper lock`.
+//! Finds out who holds a lock, for the messages of `rookeeper lock` and `rookeeper elect`.
 
 use std::time::Duration;
 
 use ops::sessions::sequence_number;
 use rookeeper_client::{Client, Node};
+use rookeeper_recipes::{Error, LockKind};
 
 /// Limit for a lookup, which only improves a message.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -59,4 +60,34 @@ pub(super) fn describe_holder(node: &Node) -> String {
     }
     let name: String = String::from_utf8_lossy(&node.data).chars().take(NAME_LENGTH_MAX).collect();
     format!("{name} (session {session:#x})").trim_start().to_owned()
+}
+
+/// Formats an error. If another kind of lock or election uses the path, says how to join it.
+pub(super) fn explain(error: Error) -> String {
+    if let Error::Foreign { path, .. } = &error
+        && let Some((parent, name)) = path.rsplit_once('/')
+        && let Some(kind) = LockKind::of_child(name)
+    {
+        let parent = if parent.is_empty() { "/" } else { parent };
+        return format!(
+            "{parent} is in use by {}; a different kind would not wait for it, so use that \
+             command or another path",
+            describe_kind(kind)
+        );
+    }
+    error.to_string()
+}
+
+/// Names a kind of lock or election, with the commands that take part in it.
+pub(super) fn describe_kind(kind: LockKind) -> String {
+    let commands = match kind {
+        LockKind::Mutex => "`lock` or `elect`, without an option for the kind",
+        LockKind::ReadWrite => "`lock --read` or `lock --write`",
+        LockKind::Semaphore => "`lock --permits COUNT`",
+        LockKind::Latch => "`elect --latch`",
+        LockKind::KazooLock => "`lock --kazoo` or `elect --kazoo`",
+        LockKind::KazooSemaphore => "`lock --kazoo --permits COUNT`",
+        _ => return kind.to_string(),
+    };
+    format!("{kind} ({commands})")
 }

@@ -1,22 +1,23 @@
-//! `rookeeper lock` and `rookeeper elect`.
+//! `rookeeper lock`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-use command::{Suggestion, print_line};
+use command::Suggestion;
 use futures_util::FutureExt;
 use futures_util::future::{Either, pending, select, select_all};
 use rookeeper_client::{ReadError, Zxid};
 use rookeeper_recipes::{
-    Error, Layout, LeaderSelector, LockGuard, MultiLock, Mutex, ReadWriteLock, Semaphore, Sessions,
+    Error, Layout, LockGuard, MultiLock, Mutex, ReadWriteLock, Semaphore, Sessions,
 };
 
-use super::child::{ChildCommand, ChildExit, ChildIo, LOST};
-use super::context::{CommandContext, Iteration, RecipeCommand, with_notice};
-use super::output::{report, row};
+use super::child::{ChildCommand, ChildIo, LOST};
+use super::context::{CommandContext, RecipeCommand, with_notice};
+use super::output::report;
 use super::{
-    ABSENT, Connection, Outcome, TIMED_OUT, default_id, fence_variable, holders, reject_options,
-    to_message,
+    ABSENT, Connection, Outcome, TIMED_OUT, default_id, fence_variable, holders, to_message,
 };
+use crate::common::duration;
 
 /// Run a command while holding a distributed lock.
 ///
@@ -37,8 +38,8 @@ pub struct Lock {
     path: String,
 
     /// Seconds to wait for the lock; 0 takes it only if it is free.
-    #[arg(long, value_name = "SECONDS")]
-    wait: Option<u64>,
+    #[arg(long, value_name = "SECONDS", value_parser = duration::parse)]
+    wait: Option<Duration>,
 
     /// Also hold this lock. May be repeated. ROOKEEPER_FENCE is the token of the first lock.
     #[arg(long = "also", alias = "and", value_name = "PATH", value_parser = super::path, conflicts_with_all = ["read", "write", "at_most"])]
@@ -64,14 +65,14 @@ pub struct Lock {
 
 /// Selects the znode layout, for sharing a path with other client libraries.
 #[derive(clap::Args)]
-struct LayoutOptions {
+pub(super) struct LayoutOptions {
     /// Use kazoo's znode names instead of Curator's, to share the path with kazoo programs.
     #[arg(long)]
     kazoo: bool,
 }
 
 impl LayoutOptions {
-    fn layout(&self) -> Layout {
+    pub(super) fn layout(&self) -> Layout {
         if self.kazoo { Layout::Kazoo } else { Layout::Curator }
     }
 }
@@ -98,7 +99,7 @@ impl RecipeCommand for Lock {
         &self.connection
     }
 
-    fn wait_secs(&self) -> Option<u64> {
+    fn wait(&self) -> Option<Duration> {
         self.wait
     }
 
@@ -129,7 +130,7 @@ impl RecipeCommand for Lock {
         };
 
         let held = context.wait_with_timeout(self.wait, with_notice(held, notice), free).await;
-        let Some(held) = held.map_err(to_message)? else {
+        let Some(held) = held.map_err(holders::explain)? else {
             let paths: Vec<&str> =
                 [&self.path].into_iter().chain(&self.others).map(String::as_str).collect();
             let holders = self.describe_holders(sessions).await;
@@ -261,106 +262,5 @@ impl Lock {
             }
         };
         Ok(held?.map(|held| vec![held]))
-    }
-}
-
-/// Run a command on one elected leader; another candidate takes over if it fails.
-///
-/// Exits with the command's exit code. If leadership is lost, the command is stopped and this
-/// process becomes a candidate again. Without a command, lists the candidates, leader first.
-#[derive(clap::Args)]
-#[command(after_help = "Examples:
-  rookeeper elect /scheduler -- ./scheduler
-  rookeeper elect /scheduler")]
-pub struct Elect {
-    #[command(flatten)]
-    connection: Connection,
-
-    /// Path of the election. Use it for nothing else.
-    #[arg(value_parser = super::path)]
-    path: String,
-
-    /// Name of this candidate [default: host:pid].
-    #[arg(long)]
-    id: Option<String>,
-
-    /// The highest priority wins the next election. A current leader is not displaced.
-    #[arg(long, default_value_t = 0, value_name = "NUMBER")]
-    priority: u32,
-
-    #[command(flatten)]
-    partners: LayoutOptions,
-
-    #[command(flatten)]
-    work: ChildCommand,
-}
-
-impl RecipeCommand for Elect {
-    fn connection(&self) -> &Connection {
-        &self.connection
-    }
-
-    fn check(&self) -> Result<(), String> {
-        if self.work.command.is_empty() {
-            let options = [("--id", self.id.is_some()), ("--priority", self.priority != 0)];
-            reject_options(&options, "without a command after --")?;
-        }
-        self.work.check_options()
-    }
-
-    fn has_child(&self) -> bool {
-        !self.work.command.is_empty()
-    }
-
-    async fn execute(&self, context: &CommandContext) -> Outcome {
-        if self.work.command.is_empty() {
-            return self.list_candidates(&context.sessions).await;
-        }
-
-        let id = self.id.clone().unwrap_or_else(default_id);
-        let candidate = self.selector(&context.sessions, &id).priority(self.priority);
-        let term = async || {
-            let leadership = match candidate.acquire().await {
-                Ok(leadership) => leadership,
-                Err(error) => return Iteration::failed(error),
-            };
-
-            let end = self
-                .work
-                .run(
-                    context,
-                    &[fence_variable(leadership.fencing_token())],
-                    ChildIo::default(),
-                    leadership.lost().map(|()| LOST),
-                )
-                .await?;
-
-            // After losing leadership, become a candidate again.
-            Ok(match end {
-                ChildExit::Exited(code) => Iteration::Last(code),
-                ChildExit::Lost => Iteration::Lost,
-            })
-        };
-
-        context.repeat(true, term).await
-    }
-}
-
-impl Elect {
-    fn selector(&self, sessions: &Sessions, id: &str) -> LeaderSelector {
-        LeaderSelector::new(sessions, &self.path, id).layout(self.partners.layout())
-    }
-
-    async fn list_candidates(&self, sessions: &Sessions) -> Outcome {
-        let candidates = self.selector(sessions, "").candidates().await;
-        for candidate in candidates.map_err(to_message)? {
-            let role = if candidate.leads { "leads" } else { "waits" };
-            let id = match candidate.id.as_bytes() == holders::REVOKE {
-                true => format!("({})", holders::ASKED_TO_RELEASE),
-                false => candidate.id,
-            };
-            print_line(&row(&[role, &id]));
-        }
-        Ok(0)
     }
 }
