@@ -28,6 +28,7 @@ mod recipes {
     mod curator;
     mod dubbo;
     mod kazoo;
+    mod pairs;
     mod sharing;
     mod spring;
 }

@@ -8,7 +8,11 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.apache.curator.framework.CuratorFramework;
@@ -60,6 +64,8 @@ public final class Recipes {
     private static CuratorFramework client;
     private static final LinkedBlockingQueue<Lease> LEASES = new LinkedBlockingQueue<>();
     private static final Map<String, Object> KEPT = new ConcurrentHashMap<>();
+    private static final Map<String, Future<Object>> BEGUN = new ConcurrentHashMap<>();
+    private static final Map<String, Callable<?>> RELEASES = new ConcurrentHashMap<>();
 
     private Recipes() {}
 
@@ -71,11 +77,15 @@ public final class Recipes {
         BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             String told = line;
-            Thread thread = new Thread(() -> answer(told));
-            thread.setDaemon(true);
-            thread.start();
+            startThread(() -> answer(told));
         }
         client.close();
+    }
+
+    private static void startThread(Runnable work) {
+        Thread thread = new Thread(work);
+        thread.setDaemon(true);
+        thread.start();
     }
 
     private static void answer(String line) {
@@ -90,6 +100,18 @@ public final class Recipes {
     private static Object carryOut(String[] words) throws Exception {
         String path = words[1];
         switch (words[0]) {
+            case "begin":
+                FutureTask<Object> task = new FutureTask<>(() -> carryOut(Arrays.copyOfRange(words, 2, words.length)));
+                BEGUN.put(words[1], task);
+                startThread(task);
+                return "begun";
+            case "outcome":
+                return BEGUN.get(words[1]).isDone() ? BEGUN.get(words[1]).get() : "pending";
+            case "acquire":
+                return acquire(words[1], words[2], words[3]);
+            case "release":
+                RELEASES.remove(path + " " + words[2]).call();
+                return "released";
             case "count-under":
                 return countUnder(path, words[2], words[3], Integer.parseInt(words[4]));
             case "lease":
@@ -182,6 +204,90 @@ public final class Recipes {
                 return awaitInstances(path, words[2], Integer.parseInt(words[3]));
             default:
                 throw new IllegalArgumentException(words[0]);
+        }
+    }
+
+    /** Returns once `name` holds `path`. One thread holds it until `release`, because locks belong to threads. */
+    private static String acquire(String kind, String path, String name) throws Exception {
+        CompletableFuture<String> held = new CompletableFuture<>();
+        CountDownLatch released = new CountDownLatch(1);
+        FutureTask<Void> holder = new FutureTask<>(() -> {
+            try {
+                during(kind, path, name, () -> {
+                    held.complete("held");
+                    released.await();
+                    return null;
+                });
+            } catch (Exception e) {
+                held.completeExceptionally(e);
+                throw e;
+            }
+            return null;
+        });
+
+        RELEASES.put(path + " " + name, () -> {
+            released.countDown();
+            return holder.get();
+        });
+        startThread(holder);
+        return held.get();
+    }
+
+    /** Runs `work` while `name` has a lock, a place in a barrier or group, a znode, or a queue's first item. */
+    private static void during(String kind, String path, String name, Callable<Void> work) throws Exception {
+        switch (kind) {
+            case "lease":
+                try (Lease lease = new InterProcessSemaphoreV2(client, path, 1).acquire()) {
+                    work.call();
+                }
+                return;
+            case "multi":
+                under(kind, path + "+" + path + "-other", work);
+                return;
+            case "barrier":
+                DistributedDoubleBarrier barrier = new DistributedDoubleBarrier(client, path, 2);
+                barrier.enter();
+                work.call();
+                barrier.leave();
+                return;
+            case "member":
+                keepDuring(new String[] {"join", path, name}, work);
+                return;
+            case "node":
+                keepDuring(new String[] {"keep", path, name}, work);
+                return;
+            case "ttl":
+                keepDuring(new String[] {"keep-for", path, "1000"}, work);
+                return;
+            case "service":
+                carryOut(new String[] {"register", path, "orders", name, "80"});
+                work.call();
+                discovery(path).unregisterService(ServiceInstance.<String>builder().name("orders").id(name).build());
+                return;
+            case "queue":
+            case "priority":
+            case "delay":
+            case "id":
+                claimDuring(kind, path, work);
+                return;
+            default:
+                under(kind, path, work);
+        }
+    }
+
+    private static void keepDuring(String[] command, Callable<Void> work) throws Exception {
+        carryOut(command);
+        work.call();
+        ((AutoCloseable) KEPT.remove(command[1])).close();
+    }
+
+    private static void claimDuring(String kind, String path, Callable<Void> work) throws Exception {
+        CountDownLatch consumed = new CountDownLatch(1);
+        try (AutoCloseable queue = consume(kind, path, item -> {
+            work.call();
+            consumed.countDown();
+        })) {
+            consumed.await();
         }
     }
 
@@ -338,7 +444,7 @@ public final class Recipes {
         return word == null ? "nobody has asked" : "given back";
     }
 
-    private static String append(String path, int times) throws Exception {
+    private static int append(String path, int times) throws Exception {
         SharedValue value = new SharedValue(client, path, new byte[0]);
         value.start();
         for (int i = 0; i < times; i++) {
@@ -347,7 +453,7 @@ public final class Recipes {
             }
         }
         value.close();
-        return "appended";
+        return value.getValue().length;
     }
 
     private static Object add(String kind, String path, int times) throws Exception {
@@ -441,10 +547,28 @@ public final class Recipes {
             return taken;
         }
         BlockingQueue<String> items = new LinkedBlockingQueue<>();
+        AutoCloseable queue = consume(kind, path, items::add);
+        while (taken.size() < count) {
+            String item = items.poll(30, TimeUnit.SECONDS);
+            if (item == null) {
+                throw new IllegalStateException("only " + taken);
+            }
+            taken.add(item);
+        }
+        queue.close();
+        return taken;
+    }
+
+    private interface ItemHandler {
+        void handle(String item) throws Exception;
+    }
+
+    /** Starts a consumer, which claims each item while `handler` works on it. */
+    private static AutoCloseable consume(String kind, String path, ItemHandler handler) throws Exception {
         QueueConsumer<String> consumer = new QueueConsumer<String>() {
             @Override
-            public void consumeMessage(String item) {
-                items.add(item);
+            public void consumeMessage(String item) throws Exception {
+                handler.handle(item);
             }
 
             @Override
@@ -479,14 +603,6 @@ public final class Recipes {
             default:
                 throw new IllegalArgumentException(kind);
         }
-        while (taken.size() < count) {
-            String item = items.poll(30, TimeUnit.SECONDS);
-            if (item == null) {
-                throw new IllegalStateException("only " + taken);
-            }
-            taken.add(item);
-        }
-        queue.close();
-        return taken;
+        return queue;
     }
 }

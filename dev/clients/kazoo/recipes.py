@@ -5,6 +5,7 @@ import sys
 import threading
 import time
 import traceback
+from concurrent.futures import FIRST_COMPLETED, Future, wait
 
 import conditions
 from kazoo.client import KazooClient
@@ -13,6 +14,8 @@ from kazoo.retry import KazooRetry
 
 client = KazooClient(sys.argv[1], timeout=10, connection_retry=KazooRetry(max_tries=-1), **conditions.client_options())
 kept = {}
+begun = {}
+releases = {}
 
 
 def count(counter):
@@ -126,7 +129,75 @@ def join(path, name):
     return "joined"
 
 
+def in_background(work):
+    """Runs `work` in a thread, and returns the future of its result."""
+    future = Future()
+
+    def run():
+        try:
+            future.set_result(work())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
+
+
+def begin(ticket, command, *words):
+    begun[ticket] = in_background(lambda: COMMANDS[command](*words))
+    return "begun"
+
+
+def during(kind, path, name, work):
+    """Runs `work` while `name` has a lock, a place in a barrier or party, or a queue's first item."""
+    if kind == "election":
+        client.Election(path, name).run(work)
+    elif kind == "barrier":
+        barrier = client.DoubleBarrier(path, 2)
+        barrier.enter()
+        work()
+        barrier.leave()
+    elif kind == "member":
+        join(path, name)
+        work()
+        kept.pop(path).leave()
+    elif kind == "locking":
+        queue = client.LockingQueue(path)
+        queue.get()
+        work()
+        queue.consume()
+    else:
+        kinds = {"lock": client.Lock, "read": client.ReadLock, "write": client.WriteLock, "lease": client.Semaphore}
+        with kinds[kind](path, name):
+            work()
+
+
+def acquire(kind, path, name):
+    """Returns once `name` holds `path`, which it then does until `release`."""
+    held, released = Future(), threading.Event()
+
+    def hold():
+        held.set_result("held")
+        released.wait()
+
+    holder = in_background(lambda: during(kind, path, name, hold))
+    releases[path, name] = released, holder
+    wait([held, holder], return_when=FIRST_COMPLETED)
+    return held.result() if held.done() else holder.result()
+
+
+def release(path, name):
+    released, holder = releases.pop((path, name))
+    released.set()
+    holder.result()
+    return "released"
+
+
 COMMANDS = {
+    "begin": begin,
+    "outcome": lambda ticket: begun[ticket].result() if begun[ticket].done() else "pending",
+    "acquire": acquire,
+    "release": release,
     "count-under": count_under,
     "compare-under": compare_under,
     "write-under": write_under,
