@@ -2,7 +2,7 @@
 //!
 //! - `connect_string`: separates the servers from the chroot.
 //! - `properties`, `number`, `server_line`: Java's properties and numbers, and `server.N` lines.
-//! - `srvr`, `member_report`: the mode of a running server, and the state that Rookeeper adds.
+//! - `srvr`, `member_report`, `usage`: the mode of a running server, and what Rookeeper adds.
 //! - `finding`: what a check has found, with its id and its remedy.
 //! - `text`: the encodings in which editors save files.
 //! - `escape`, `secrets`: make text safe to show, without control characters or passwords.
@@ -25,3 +25,5 @@ pub mod secrets;
 pub mod server_line;
 pub mod srvr;
 pub mod text;
+#[cfg(feature = "member-report")]
+pub mod usage;

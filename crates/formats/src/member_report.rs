@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::finding::{self, Finding, Kind};
 use crate::srvr::{Mode, field, hex};
+use crate::usage::Usage;
 
 /// A suffix of `srvr`. Each fills a part of a [`MemberReport`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +29,8 @@ pub enum Question {
     History,
     /// The memory of its process.
     Memory,
+    /// Its uptime, memory, disks and certificates, and the totals for the console's charts.
+    Usage,
     /// Where the files of a developer's server are.
     Directories,
 }
@@ -42,6 +45,7 @@ impl Question {
             Question::Digest => b"srvrdigest",
             Question::History => b"srvrhistory",
             Question::Memory => b"srvrmemory",
+            Question::Usage => b"srvrusage",
             Question::Directories => b"srvrdirs",
         }
     }
@@ -104,6 +108,8 @@ pub struct MemberReport {
     pub history_time_ms: Option<i64>,
     /// The resident memory of its process.
     pub resident_bytes: Option<u64>,
+    /// What it uses, and has done since its start.
+    pub usage: Option<Usage>,
     /// Where its files are.
     pub directories: Option<Directories>,
 }
@@ -155,6 +161,7 @@ impl MemberReport {
             history_zxid: field(reply, "History zxid").and_then(hex),
             history_time_ms: number(reply, "History time"),
             resident_bytes: number(reply, "Resident bytes"),
+            usage: field(reply, "Usage").and_then(Usage::parse),
             directories: field(reply, "Directories").and_then(Directories::parse),
         }
     }
@@ -205,6 +212,7 @@ impl Display for MemberReport {
         write_line(f, "History zxid", self.history_zxid.map(|zxid| format!("{zxid:#x}")))?;
         write_line(f, "History time", self.history_time_ms)?;
         write_line(f, "Resident bytes", self.resident_bytes)?;
+        write_line(f, "Usage", self.usage.as_ref().map(Usage::to_json))?;
         write_line(f, "Directories", self.directories.as_ref().map(Directories::to_json))
     }
 }

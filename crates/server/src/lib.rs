@@ -50,6 +50,7 @@ pub mod version;
 pub use admin::commands::fuzz_admission;
 pub use admin::four_letter;
 pub use admin::jmx::{JmxRules, fuzz_jmx_rules};
+pub use admin::status_reader::StatusReader;
 pub use audit::AUDIT_TARGET;
 pub use config;
 pub use driver::BARE_STATE_TARGET;

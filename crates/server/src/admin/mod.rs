@@ -9,6 +9,7 @@ pub(crate) mod jmx;
 
 pub(crate) mod restore;
 pub(crate) mod status;
+pub(crate) mod status_reader;
 
 mod environment;
 pub(crate) mod history_start;

@@ -24,6 +24,7 @@ use std::sync::Arc;
 
 use formats::finding::{Finding, Kind};
 use parking_lot::Mutex;
+use storage::DiskSpace;
 
 use self::disk::{DiskCheck, TreeSize};
 use self::peers::OwnTrust;
@@ -43,6 +44,8 @@ pub(crate) struct Health {
     hides_paths: bool,
     /// What the last [`Health::check_files`] has found.
     of_files: Mutex<Vec<Finding>>,
+    /// The space on the disks of the snapshots and of the log, as that check has found it.
+    disk_space: Mutex<[Option<DiskSpace>; 2]>,
     /// The findings as the log has them. It is locked for a whole round of checks.
     logged: Mutex<Vec<Finding>>,
     own_trust: Mutex<OwnTrust>,
@@ -57,6 +60,7 @@ impl Health {
             disk: DiskCheck::new(config),
             hides_paths: !config.access.policy.required_schemes.is_empty(),
             of_files: Mutex::default(),
+            disk_space: Mutex::default(),
             logged: Mutex::default(),
         }
     }
@@ -64,6 +68,11 @@ impl Health {
     /// The findings, for the report and the metrics.
     pub(crate) fn findings(&self) -> Vec<Finding> {
         self.collect(self.hides_paths)
+    }
+
+    /// The space on the disks of the snapshots and of the log, at the last check.
+    pub(crate) fn disk_space(&self) -> [Option<DiskSpace>; 2] {
+        *self.disk_space.lock()
     }
 
     fn collect(&self, hides_paths: bool) -> Vec<Finding> {
@@ -100,6 +109,9 @@ impl Health {
         let was_low = self.of_files.lock().iter().any(|finding| finding.is(Kind::DiskLow));
         let mut findings = self.disk.check_space(&shared.directory, tree, was_low);
         findings.extend(self.disk.check_permissions());
+
+        let disk_space = shared.directory.space();
+        *self.disk_space.lock() = disk_space;
 
         let contexts = self.services.tls.endpoints().map(|endpoint| &endpoint.context);
         findings.extend(certificates::check_all(contexts, wall_ms() / 1000));

@@ -41,6 +41,7 @@ use self::signals::Signals;
 use self::systemd::ServiceManager;
 use crate::admin::commands::remove_spool;
 use crate::admin::status::{StatusSlot, log_status};
+use crate::admin::status_reader::StatusReader;
 use crate::audit::AuditLog;
 use crate::clock::Clock;
 use crate::config::ServerConfig;
@@ -128,6 +129,7 @@ pub struct Server {
     systemd: Option<Arc<ServiceManager>>,
     audit: Option<AuditLog>,
     http: HttpThreads,
+    status: StatusReader,
 }
 
 /// The reason that the server stopped serving.
@@ -267,6 +269,7 @@ impl Server {
             systemd,
             audit: None,
             http,
+            status: StatusReader(Arc::downgrade(&connection_context.status)),
         })
     }
 
@@ -292,6 +295,12 @@ impl Server {
     #[must_use]
     pub fn admin_address(&self) -> Option<SocketAddr> {
         self.http.admin_address
+    }
+
+    /// Returns a reader of the status, for other threads of this process.
+    #[must_use]
+    pub fn status_reader(&self) -> StatusReader {
+        self.status.clone()
     }
 
     /// Serves until SIGTERM, SIGINT or SIGHUP and then stops cleanly, or until the disk thread

@@ -11,6 +11,7 @@ mod dispatch;
 mod dump;
 mod server;
 mod text;
+mod usage;
 mod watches;
 
 pub use address::JavaAddress;
@@ -20,6 +21,7 @@ pub(crate) use dispatch::{answer_recheck, answer_slow_word, answer_word, is_slow
 pub use dump::dump;
 pub use server::{conf, dirs, envi, hash, mntr, srvr};
 pub use text::{BoundedText, answer};
+pub(crate) use usage::answer_usage;
 pub use watches::{wchc, wchp, wchs};
 
 pub use super::environment::Environment;
