@@ -21,7 +21,9 @@ mod admin {
 mod console {
     pub mod api;
     mod browser;
+    mod history;
     mod memory;
+    mod monitor;
     mod proxy;
     mod space;
 }

@@ -1,5 +1,6 @@
 //! Routes a request to an asset or to the API, and adds the security headers.
 
+use std::rc::Rc;
 use std::sync::Once;
 
 use httpd::header::{HeaderName, HeaderValue, LOCATION};
@@ -11,6 +12,7 @@ use crate::api::{self, Api};
 use crate::ensemble::FOLDERS;
 use crate::error::ApiError;
 use crate::guard::{self, Guard};
+use crate::monitor::Monitor;
 use crate::{Options, assets};
 
 /// The size limit of a request that needs no session. A tab keeps the credentials in it.
@@ -67,6 +69,11 @@ impl App {
             large_request: Semaphore::new(1),
             proxy_warning: Once::new(),
         }
+    }
+
+    /// The monitor of each ensemble.
+    pub(crate) fn monitors(&self) -> impl Iterator<Item = Rc<Monitor>> {
+        self.apis.iter().map(|(_, api)| api.monitor())
     }
 
     async fn route(&self, request: Request) -> Response {
@@ -134,7 +141,7 @@ impl App {
         let tab = guard::text(headers, &TAB).to_owned();
         let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();
         let bytes_max = match operation {
-            "open" | "close" | "cluster" | "digest" => SESSIONLESS_BYTES_MAX,
+            "open" | "close" | "cluster" | "series" | "member" | "digest" => SESSIONLESS_BYTES_MAX,
             "import" | "preview-import" | "set" | "create" => self.upload_bytes_max,
             _ => BODY_BYTES_MAX,
         };

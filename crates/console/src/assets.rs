@@ -11,6 +11,7 @@ const FILES: &[(&str, &str)] = embed! {
     "lib/i18n.js" "cluster/zh.js" "history/zh.js" "lib/zh.js" "recipes/zh.js" "sessions/zh.js"
     "shell/zh.js" "tree/zh.js" "znode/zh.js" "lib/messages.js" "lib/messages.zh.js"
     "cluster/chart.js" "cluster/monitor.js" "cluster/page.js"
+    "cluster/events.js" "cluster/member.js" "cluster/plots.js" "cluster/scale.js"
     "history/undo.js" "history/view.js"
     "lib/api.js" "lib/dialog.js" "lib/dom.js" "lib/format.js" "lib/paths.js" "lib/poll.js"
     "lib/routes.js" "lib/session.js" "lib/walk.js" "lib/widgets.js"
@@ -24,7 +25,7 @@ const FILES: &[(&str, &str)] = embed! {
     "tree/model.js" "tree/page.js" "tree/search.js" "tree/view.js"
     "tree/label.js" "tree/selection.js" "znode/align.js" "znode/charset.js"
     "znode/acl.js" "znode/change.js" "znode/codec.js" "znode/create.js" "znode/data.js"
-    "znode/diff.js" "znode/subtree.js" "znode/syntax.js" "znode/view.js"
+    "znode/delete.js" "znode/diff.js" "znode/subtree.js" "znode/syntax.js" "znode/view.js"
 };
 
 pub(crate) fn respond_with(path: &str) -> Response {

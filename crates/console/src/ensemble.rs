@@ -2,6 +2,8 @@
 
 use ops::ClientSettings;
 
+use crate::host::{HostFiles, HostStatus};
+
 /// The URL path under which each named ensemble has a folder.
 pub(crate) const FOLDERS: &str = "/ensembles/";
 
@@ -18,6 +20,10 @@ pub struct Ensemble {
     pub admin_ports: Vec<inspect::history::Server>,
     /// The files of servers on this machine. Every tab gets the history that no ACL hides from it.
     pub directories: Vec<inspect::history::Directory>,
+    /// The status of the server in this process. `servers` must name that one and no other.
+    pub host_status: Option<Box<dyn HostStatus>>,
+    /// The files of that server.
+    pub host_files: Option<HostFiles>,
     /// Refuse every write.
     pub is_read_only: bool,
 }

@@ -3,6 +3,8 @@
 //! - `web/`, beside `src/`: the page, with a folder per view. Only `lib/dom.js` builds elements.
 //! - `api/`: runs the page's requests, with the subtree and status code of `ops`.
 //! - `listener`, `app`: accept browsers, and route each request to an asset or to the API.
+//! - `monitor/`: samples the members, and keeps their figures and events for 24 hours.
+//! - `host`: what the server in the console's process gives it.
 //! - `guard`: checks every request.
 //! - `tabs`: keeps one session per browser tab and ensemble.
 //! - `limits`: derives the limits of requests from the console's memory.
@@ -12,7 +14,7 @@
 //! - The console's identity is available only to holders of its access token. So is its address,
 //!   if the servers are known to be Rookeeper; otherwise users of its own machine have that too.
 //! - Ensembles share only the port and the access token. The URL of a request selects one.
-//! - It sets no lasting watch, and sends only pings to a server while no page asks for more.
+//! - It sets no lasting watch, and sends only pings, `srvr` and `mntr` while no page asks for more.
 //! - Connections, sessions, request bodies and subtree operations are bounded.
 
 mod api;
@@ -22,8 +24,10 @@ mod ensemble;
 mod error;
 pub mod fuzz;
 mod guard;
+mod host;
 mod limits;
 mod listener;
+mod monitor;
 mod socket;
 mod tabs;
 
@@ -38,6 +42,7 @@ use rookeeper_client::AddressError;
 use crate::app::App;
 pub use crate::ensemble::Ensemble;
 use crate::guard::Guard;
+pub use crate::host::{HostFiles, HostStatus};
 use crate::limits::Limits;
 
 /// The port of the console, unless another is chosen.
@@ -167,8 +172,14 @@ impl Console {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let https = options.https.take();
         let guard = Guard::new(&options);
-        let serve = listener::serve(listener, https, options.limits(), App::new(options, guard));
-        tokio::task::LocalSet::new().block_on(&runtime, serve)
+        let limits = options.limits();
+        let app = App::new(options, guard);
+
+        let tasks = tokio::task::LocalSet::new();
+        for monitor in app.monitors() {
+            tasks.spawn_local(monitor.run());
+        }
+        tasks.block_on(&runtime, listener::serve(listener, https, limits, app))
     }
 
     /// Serves on a new thread until the process ends, and passes a failure to `report`.

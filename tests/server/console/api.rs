@@ -5,7 +5,7 @@ use std::net::{SocketAddr, TcpStream};
 
 use anyhow::{Context, Result};
 use harness::http::{self, Reply};
-use harness::{Kind, Server, ports};
+use harness::{ChildProcess, Kind, Runner, Server, ports};
 use serde_json::{Value, json};
 
 use crate::admin::support::{DEADLINE, connect, settings};
@@ -22,6 +22,17 @@ pub fn start_embedded(lines: &str, token: Option<&str>) -> Result<(Server, Socke
     Ok((server, ([127, 0, 0, 1], port).into()))
 }
 
+/// Starts `rookeeper console`, and returns its address.
+pub fn start_separate(servers: &str) -> Result<(ChildProcess, SocketAddr)> {
+    let mut command = Runner::rookeeper();
+    command.args(["console", "--listen", "127.0.0.1:0", "--server", servers]);
+    let mut process = ChildProcess::start(&mut command)?;
+
+    let line = process.wait_for_line("console is at")?;
+    let address = line.split('/').find_map(|part| part.parse().ok()).context(line)?;
+    Ok((process, address))
+}
+
 pub struct Tab {
     address: SocketAddr,
     headers: String,
@@ -36,8 +47,17 @@ impl Tab {
         Tab { address, headers }
     }
 
-    pub fn open(mut self) -> Result<Tab> {
-        let reply = self.call("open", &json!({}))?;
+    pub fn open(self) -> Result<Tab> {
+        self.open_with(&json!({}))
+    }
+
+    /// Opens a session with a digest login, which succeeds with any password.
+    pub fn sign_in(self, user: &str, password: &str) -> Result<Tab> {
+        self.open_with(&json!({"scheme": "digest", "user": user, "password": password}))
+    }
+
+    pub fn open_with(mut self, login: &Value) -> Result<Tab> {
+        let reply = self.call("open", login)?;
         let key = reply["tab"].as_str().with_context(|| reply.to_string())?;
         self.headers += &format!("X-Rookeeper-Tab: {key}\r\n");
         Ok(self)

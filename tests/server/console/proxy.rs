@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use harness::client::Session;
-use harness::{ChildProcess, Kind, Runner, Server, ports, wait_until, workspace};
+use harness::{ChildProcess, Kind, Server, ports, wait_until, workspace};
 use serde_json::json;
 use wire::{Acl, CreateMode, Id, Perms};
 
 use crate::admin::support::{DEADLINE, connect, set_acl, start};
-use crate::console::api::{Tab, start_embedded};
+use crate::console::api::{Tab, start_embedded, start_separate};
 
 const TOKEN: &str = "0123456789abcdef";
 
@@ -94,11 +94,7 @@ fn an_embedded_console_with_a_token_serves_only_its_holders() -> Result<()> {
 fn a_separate_console_without_a_token_serves_and_warns_of_a_proxy() -> Result<()> {
     let (server, _) = start_embedded("", None)?;
     create_local_znode(&server)?;
-    let mut command = Runner::rookeeper();
-    command.args(["console", "--listen", "127.0.0.1:0", "--server", &server.addr().to_string()]);
-    let mut process = ChildProcess::start(&mut command)?;
-    let line = process.wait_for_line("console is at")?;
-    let console = line.split('/').find_map(|part| part.parse().ok()).context(line)?;
+    let (mut process, console) = start_separate(&server.addr().to_string())?;
     check_local_access(&Tab::new(console, "localhost", "").open()?, "ok")?;
     let (_nginx, sites) = start_nginx(server.folder(), console)?;
     for (address, origin) in &sites[..3] {

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use formats::member_report::Question;
+use formats::finding::Kind;
 use futures_util::future::join_all;
 use ops::Login;
 use ops::members::{
@@ -18,10 +18,12 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::session::check_accepted;
-use super::{Arguments, Reply};
+use super::{Arguments, Reply, member};
 use crate::Ensemble;
 use crate::error::ApiError;
+use crate::host::HostStatus;
 use crate::limits::Limits;
+use crate::monitor::{Demand, Monitor, RETENTION_MS, Reading};
 
 /// The words that the page may send. None of them changes a server.
 const WORDS: [&str; 4] = ["cons", "dump", "mntr", "wchc"];
@@ -40,7 +42,8 @@ const COMPARISON_INTERVAL: Duration = Duration::from_secs(5);
 pub(super) struct Cluster {
     inspector: Inspector,
     seeds: Seeds,
-    members: MemberCache,
+    members: Rc<MemberCache>,
+    pub(super) monitor: Rc<Monitor>,
     /// The result of the last comparison, and when to repeat it.
     divergences: RefCell<(Divergences, Instant)>,
     sample: Mutex<Option<Sample>>,
@@ -56,19 +59,30 @@ struct Sample {
 }
 
 impl Cluster {
-    pub(super) fn new(ensemble: &Ensemble, limits: &Limits) -> Cluster {
+    pub(super) fn new(
+        ensemble: &Ensemble,
+        host: Option<Box<dyn HostStatus>>,
+        limits: &Limits,
+    ) -> Cluster {
         let settings = ensemble.settings.clone();
         let listed = settings.connect_to(&ensemble.servers).servers();
         let listed = listed.expect("the connect string is checked before the port opens");
+
+        let seeds = Seeds::new(&ensemble.servers, listed, &settings);
+        let members = Rc::new(MemberCache::default());
+        let inspector = Inspector {
+            ignores_java_digests: false,
+            settings,
+            timeout: WORD_TIMEOUT,
+            response_bytes_max: limits.word_bytes as u64,
+        };
+        let monitor = Monitor::new(inspector.clone(), seeds.clone(), members.clone(), host);
+
         Cluster {
-            seeds: Seeds::new(&ensemble.servers, listed, &settings),
-            inspector: Inspector {
-                ignores_java_digests: false,
-                settings,
-                timeout: WORD_TIMEOUT,
-                response_bytes_max: limits.word_bytes as u64,
-            },
-            members: MemberCache::default(),
+            seeds,
+            inspector,
+            members,
+            monitor: Rc::new(monitor),
             divergences: RefCell::new((Divergences::default(), Instant::now())),
             sample: Mutex::default(),
             tls_ports: Mutex::new((None, Instant::now())),
@@ -127,22 +141,18 @@ impl Cluster {
 
         let members = self.members().await;
         let time_ms = self.started.elapsed().as_secs_f64() * 1000.0;
-        let metrics = members.addresses().filter(|_| with_metrics).map(|it| self.metrics(it.1));
-        let (rows, metrics) = tokio::join!(self.survey(&members), join_all(metrics));
-        let measure =
-            async |row| if with_metrics { self.process_bytes(&members, row).await } else { None };
-        let memory = join_all(rows.iter().map(measure)).await;
-
-        let describe = |(row, process_bytes): (&Row, Option<u64>)| {
-            let mut value = json!(row);
-            value["processBytes"] = json!(process_bytes);
-            let own = metrics.iter().find(|(address, _)| value["address"] == *address);
-            value["metrics"] = json!(own.map(|(_, metrics)| metrics));
-            value["received"] = json!(row.srvr.received);
-            value["version"] = json!(row.srvr.version);
-            value
+        let read = async {
+            if with_metrics { self.monitor.sample(Demand::Tab).await } else { Vec::new() }
         };
-        let described: Vec<Value> = rows.iter().zip(memory).map(describe).collect();
+        let (rows, readings) = tokio::join!(self.survey(&members), read);
+
+        // A member that does not serve is not compared, which does not show that it has recovered.
+        for row in rows.iter().filter(|row| row.srvr.mode.is_serving()) {
+            let Some(address) = &row.address else { continue };
+            self.monitor.record_divergence(address, row.has(Kind::TreeDiffers));
+        }
+
+        let described: Vec<Value> = rows.iter().map(|row| describe_row(row, &readings)).collect();
         let (health, _) = assess(&rows, members.is_complete);
         let value = json!({ "timeMs": time_ms, "health": health, "members": described });
 
@@ -151,25 +161,32 @@ impl Cluster {
         value
     }
 
-    /// Returns the resident memory of a member. Apache ZooKeeper has no word for it.
-    async fn process_bytes(&self, members: &Members, row: &Row) -> Option<u64> {
-        let address = row.address.as_ref().filter(|_| row.srvr.is_rookeeper())?;
-        let (_, server) = members.addresses().find(|(_, it)| it.to_string() == *address)?;
-        self.inspector.find_report(server, Question::Memory).await?.resident_bytes
+    /// Returns the figures and events that the monitor remembers. It asks no server.
+    pub(super) fn series(&self, arguments: &Arguments) -> Reply {
+        let range_ms =
+            arguments.number("rangeMs").ok().filter(|it| (1..=RETENTION_MS).contains(it));
+        let invalid = || ApiError::invalid(format!("rangeMs must be from 1 to {RETENTION_MS}"));
+        Ok(self.monitor.describe(range_ms.ok_or_else(invalid)?))
     }
 
-    /// Returns a server's address, and its figures from `mntr` unless that word is disabled.
-    async fn metrics(&self, server: &Server) -> (String, Option<Value>) {
-        let metrics = self.inspector.mntr(server).await.ok().map(|mntr| {
-            let sum =
-                |names: &[&str]| names.iter().filter_map(|it| mntr.get::<f64>(it)).sum::<f64>();
-            json!({
-                "dataBytes": sum(&["zk_approximate_data_size"]),
-                "latencySumMs": sum(&["zk_sum_readlatency", "zk_sum_updatelatency"]),
-                "latencyCount": sum(&["zk_cnt_readlatency", "zk_cnt_updatelatency"]),
-            })
-        });
-        (server.to_string(), metrics)
+    /// Returns the page of a member. Only a member's address is ever dialed, not any that a request
+    /// names.
+    pub(super) async fn member(&self, arguments: &Arguments) -> Reply {
+        let address = arguments.text("address")?;
+        let unknown = || ApiError::new("NoMember", "this ensemble has no member at that address");
+
+        let members = self.members().await;
+        let found = members.addresses().find(|(_, server)| server.to_string() == address);
+        let (id, server) = found.ok_or_else(unknown)?;
+
+        let (status, reading, conf) = tokio::join!(
+            self.status(false),
+            self.monitor.read(id, server, Demand::Tab),
+            self.inspector.send(server, b"conf"),
+        );
+        let mut rows = status["members"].as_array().into_iter().flatten();
+        let row = rows.find(|row| row["address"] == address).ok_or_else(unknown)?;
+        Ok(member::describe(row, &reading, &conf))
     }
 
     /// Sends a word to each member. The responses name paths and clients, so the server must have
@@ -194,4 +211,28 @@ impl Cluster {
         };
         Ok(join_all(members.addresses().map(query)).await.into())
     }
+}
+
+fn describe_row(row: &Row, readings: &[Reading]) -> Value {
+    let reading = readings.iter().find(|it| row.address.as_ref() == Some(&it.name.address));
+    let metrics = reading.and_then(|it| it.metrics).map(|metrics| {
+        let requests = metrics.requests.unwrap_or_default();
+        json!({
+            "dataBytes": metrics.data_bytes.unwrap_or(0),
+            "latencySumMs": requests.total_us as f64 / 1000.0,
+            "latencyCount": requests.count,
+        })
+    });
+
+    let mut value = json!(row);
+    value["processBytes"] = json!(reading.and_then(|it| it.process_bytes));
+    value["metrics"] = json!(metrics);
+    value["received"] = json!(row.srvr.received);
+    value["version"] = json!(row.srvr.version);
+
+    // The table then agrees with the chart, which does not count the console's word to its server.
+    if let Some(connections) = reading.and_then(|it| it.srvr.connections) {
+        value["connections"] = connections.into();
+    }
+    value
 }

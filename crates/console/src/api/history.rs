@@ -1,28 +1,33 @@
-//! The history of a subtree, and its undo. History holds old secrets. An admin port checks the
-//! tab's credentials as it does for a restore, and what comes from files passes through
-//! `visibility`.
+//! The history of a subtree, and its undo. `sources` decides what a tab may read.
 
 use command::CommandError;
-use inspect::history::{Clients, Depth, Listing, Moment, Selection, Server, Source, write_hunks};
-use ops::Login;
-use ops::undo::{Action, Chroot, Past, Plan, Row, Scope, UndoOptions};
-use rookeeper_client::Client;
+use inspect::history::{Clients, Depth, Listing, Moment, Selection, write_hunks};
+use ops::undo::{Action, Chroot, DeletedBy, Past, Plan, Row, Scope, UndoOptions};
+use rookeeper_client::{Client, SessionId};
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
 
 use super::charset::to_utf8;
 use super::extent::check_content;
 use super::timeline::{Timeline, shorten};
-use super::visibility::Visibility;
-use super::{Api, Arguments, Reply, wait_for_turn};
+use super::{Api, Arguments, Reply};
 use crate::error::ApiError;
 use crate::limits::Limits;
+use crate::monitor::wall_ms;
 
 /// The number of a plan's rows, and of its notes, that a reply has.
 const ROWS_MAX: usize = 500;
 
 /// The number of rows that have a diff.
 const DIFFS_MAX: usize = 100;
+
+/// A subtree at a moment.
+struct PastQuery<'a> {
+    path: &'a str,
+    to: Moment,
+    /// Limits an undo to the znodes that this session has deleted.
+    session: Option<SessionId>,
+}
 
 impl Api {
     pub(super) async fn history(&self, tab: &str, client: &Client, arguments: &Arguments) -> Reply {
@@ -71,17 +76,9 @@ impl Api {
     ) -> Reply {
         let path = arguments.path("path")?;
         let to = moment(arguments, "to")?;
-
-        let root = path.to_owned();
-        let chroot = Chroot::of(&self.ensemble.servers);
-        let bytes_max = 2 * limits.subtree_data_bytes;
-        let past = self.scan(tab, client, move |source, _, visibility| {
-            let selection = Selection { path: chroot.to_server(&root), depth: Depth::Subtree };
-            let scope = Scope { chroot: chroot.clone(), root: &root, deleted_by: None };
-            let past = Past::read(source, scope, to, bytes_max, &mut |_, _| {})?;
-            visibility.map_or(Ok(()), |it| it.check_undo(source, selection, to)).map(|()| past)
-        });
-        let past = past.await?;
+        let session =
+            arguments.has("deletedBy").then(|| deleting_session(arguments)).transpose()?;
+        let past = self.read_past(tab, client, PastQuery { path, to, session }, limits).await?;
 
         match check_content(client, &[path], limits).await {
             Err(error) if error.kind == "NoNode" => {}
@@ -112,75 +109,55 @@ impl Api {
         Ok(reply)
     }
 
-    /// Runs `read` on another thread, with one source after the other until it succeeds.
-    async fn scan<T: Send + 'static>(
+    /// Tells whether this tab could undo a deletion in a subtree. It reads the present state as an
+    /// undo would read it later, so the same rights and limits apply.
+    pub(super) async fn can_undo(
         &self,
         tab: &str,
         client: &Client,
-        read: impl Fn(&Source, &[Source], Option<Visibility>) -> Result<T, String> + Send + 'static,
-    ) -> Result<T, ApiError> {
-        let files: Vec<_> =
-            self.ensemble.directories.iter().cloned().map(Source::Directory).collect();
-        let ports = match self.sources(tab) {
-            Err(_) if !files.is_empty() => Vec::new(),
-            ports => ports?,
-        };
-        if !files.is_empty() {
-            super::session::check_accepted(client).await?;
-        }
-        let visibility =
-            Visibility::new(&self.tabs.login(tab), 2 * self.limits().subtree_data_bytes);
-        // No ACL applies to the sessions of a local operator.
-        let visibility = self.ensemble.settings.local.is_none().then_some(visibility);
+        arguments: &Arguments,
+        limits: &Limits,
+    ) -> Reply {
+        // A time, unlike this session's zxid, is also covered by a member that lags a little.
+        let to = Moment::Time(wall_ms());
+        let query = PastQuery { path: arguments.path("path")?, to, session: None };
 
-        let turn = wait_for_turn(self.scan_turn.clone().acquire_owned()).await?;
-        let scan = tokio::task::spawn_blocking(move || {
-            let _turn = turn;
-            let whole = first_success(ports.iter().map(|it| read(it, &ports, None)));
-            if let Some(Ok(whole)) = whole {
-                return Ok(whole);
-            }
-            let running = files.iter().filter(|it| it.is_running());
-            let visible = first_success(running.map(|it| read(it, &files, visibility.clone())));
-            visible.or(whole).unwrap_or_else(|| Err("no server is running".into()))
-        });
-        let result = scan.await.unwrap_or_else(|error| Err(error.to_string()));
-        result.map_err(|message| ApiError::new("Failed", message.replace(" (--auth)", "")))
+        let (state, message) = match self.read_past(tab, client, query, limits).await {
+            Ok(_) => ("yes", None),
+            Err(ApiError { kind: "NoAuth", message }) => ("denied", Some(message)),
+            Err(ApiError { kind: "Failed", message }) => ("no", Some(message)),
+            Err(error) => return Err(error),
+        };
+        Ok(json!({ "state": state, "message": message }))
     }
 
-    /// The admin ports, with the credentials of a tab.
-    fn sources(&self, tab: &str) -> Result<Vec<Source>, ApiError> {
-        if self.ensemble.admin_ports.is_empty() {
-            let message = "history needs an admin port; set admin.enableServer=true in a server, \
-                           or run rookeeper console --admin-url URL; on a member, rookeeper \
-                           console --config zoo.cfg needs none";
-            return Err(ApiError::new("Failed", message));
-        }
+    async fn read_past(
+        &self,
+        tab: &str,
+        client: &Client,
+        PastQuery { path, to, session }: PastQuery<'_>,
+        limits: &Limits,
+    ) -> Result<Past, ApiError> {
+        let root = path.to_owned();
+        let deleted_by = session.map(|session| DeletedBy { session, root: root.clone() });
+        let chroot = Chroot::of(&self.ensemble.servers);
+        let bytes_max = 2 * limits.subtree_data_bytes;
 
-        let login = match self.tabs.login(tab) {
-            Login::Auth(it) => Some(format!("{} {}", it.scheme, it.id)),
-            // Only the token earns the console's own address or certificate.
-            Login::Anonymous | Login::Sasl(_) if self.has_token => None,
-            Login::Anonymous | Login::Sasl(_) => {
-                let message = "history holds old secrets; sign in with digest as the superuser, \
-                               or as a user that the ACL of / names with all permissions";
-                return Err(ApiError::new("NoAuth", message));
-            }
-        };
-
-        let with_login = |server: &Server| {
-            let authorization = login.as_ref().unwrap_or(&server.authorization).clone();
-            Source::Server(Server { authorization, ..server.clone() })
-        };
-        Ok(self.ensemble.admin_ports.iter().map(with_login).collect())
+        self.scan(tab, client, move |source, _, visibility| {
+            let selection = Selection { path: chroot.to_server(&root), depth: Depth::Subtree };
+            let deleted_by = deleted_by.as_ref();
+            let scope = Scope { chroot: chroot.clone(), root: &root, deleted_by };
+            let past = Past::read(source, scope, to, bytes_max, &mut |_, _| {})?;
+            visibility.map_or(Ok(()), |it| it.check_undo(source, selection, to)).map(|()| past)
+        })
+        .await
     }
 }
 
-/// The first success, or else the first error.
-fn first_success<T>(
-    mut results: impl Iterator<Item = Result<T, String>>,
-) -> Option<Result<T, String>> {
-    Some(results.next()?.or_else(|error| results.find_map(Result::ok).ok_or(error)))
+fn deleting_session(arguments: &Arguments) -> Result<SessionId, ApiError> {
+    let id = formats::srvr::hex(arguments.text("deletedBy")?);
+    let id = id.ok_or_else(|| ApiError::invalid("deletedBy must be a session id in hex"))?;
+    Ok(SessionId(id.cast_signed()))
 }
 
 fn moment(arguments: &Arguments, name: &str) -> Result<Moment, ApiError> {

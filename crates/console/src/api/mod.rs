@@ -10,10 +10,12 @@ mod diff;
 mod extent;
 mod helpers;
 mod history;
+mod member;
 mod names;
 mod search;
 mod session;
 mod sessions;
+mod sources;
 mod space;
 mod subtree;
 mod timeline;
@@ -21,6 +23,7 @@ mod tree;
 mod visibility;
 mod znode;
 
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +37,7 @@ use self::sessions::Surveyors;
 use self::space::Space;
 use crate::error::ApiError;
 use crate::limits::Limits;
+use crate::monitor::Monitor;
 use crate::tabs::Tabs;
 use crate::{Ensemble, Options};
 
@@ -69,9 +73,10 @@ pub(crate) struct Api {
 }
 
 impl Api {
-    pub(crate) fn new(ensemble: Ensemble, options: &Options, names: &[String]) -> Api {
+    pub(crate) fn new(mut ensemble: Ensemble, options: &Options, names: &[String]) -> Api {
         let limits = options.limits();
-        let cluster = Cluster::new(&ensemble, &limits);
+        let host = ensemble.host_status.take();
+        let cluster = Cluster::new(&ensemble, host, &limits);
         Api {
             ensemble,
             names: names.to_vec(),
@@ -91,6 +96,10 @@ impl Api {
         }
     }
 
+    pub(crate) fn monitor(&self) -> Rc<Monitor> {
+        self.cluster.monitor.clone()
+    }
+
     /// Runs an operation for the tab with the key `tab`.
     pub(crate) async fn run(&self, operation: &str, tab: &str, arguments: &Arguments) -> Reply {
         match operation {
@@ -102,6 +111,8 @@ impl Api {
                 return Ok(json!({}));
             }
             "cluster" => return Ok(self.cluster.status(arguments.flag("withMetrics")).await),
+            "series" => return self.cluster.series(arguments),
+            "member" => return self.cluster.member(arguments).await,
             "digest" => return helpers::digest(arguments),
             _ => {}
         }
@@ -184,6 +195,7 @@ impl Api {
             "delete" => subtree::delete(self.writable(client)?, arguments, limits).await,
             "preview-acls" => acls::preview(client, arguments, limits).await,
             "set-acls" => acls::apply(self.writable(client)?, arguments, limits).await,
+            "can-undo" => self.can_undo(tab, client, arguments, limits).await,
             "undo" => self.undo(tab, self.writable(client)?, arguments, limits).await,
             _ => Err(ApiError::invalid("unknown operation")),
         }

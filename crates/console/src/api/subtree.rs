@@ -94,8 +94,12 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
         return Err(ApiError::new("BadVersion", message));
     }
 
+    // The reads above have seen every znode that is deleted, so an undo to this zxid has them all.
+    let before = client.last_zxid();
     subtree::delete_subtree(client, &paths).await?;
-    Ok(json!({ "znodes": paths.len() }))
+
+    let session = client.status().session.map(|id| format!("{:#x}", id.0));
+    Ok(json!({ "znodes": paths.len(), "before": before.to_string(), "session": session }))
 }
 
 /// Copies a subtree. With `isMove`, then deletes the source.

@@ -13,6 +13,10 @@ use tree::DigestScheme;
 /// An estimate of the memory for a hidden znode, beside its path.
 const PATH_BYTES: usize = 64;
 
+/// Why an undo is refused to a tab.
+pub(super) const IS_HIDDEN: &str =
+    "an ACL hides a part of this subtree's history from you; sign in, or use rookeeper undo";
+
 /// A tab, and the znodes that are known to be hidden from it.
 #[derive(Clone)]
 pub(super) struct Visibility {
@@ -97,8 +101,6 @@ impl Visibility {
         if self.hidden.iter().all(|path| path.split('/').nth(1) == Some("zookeeper")) {
             return Ok(());
         }
-        Err("an ACL hides a part of this subtree's history from you; sign in, or use \
-             rookeeper undo"
-            .into())
+        Err(IS_HIDDEN.into())
     }
 }

@@ -32,6 +32,6 @@ pub use fuzz::fuzz;
 pub(crate) use moment::parse_fixed_time;
 pub use moment::{Moment, Point, show_time, zone_name};
 pub use query::{Depth, Listing, Query, Selection};
-pub use server::{Secure, Server};
+pub use server::{NEEDS_CREDENTIALS, Secure, Server};
 pub use source::{Source, State};
 pub(crate) use subtree::{Edit, Subtree};

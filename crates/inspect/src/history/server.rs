@@ -12,6 +12,10 @@ use crate::admin_port::{AdminUrl, Download, Stream, read_reason};
 /// The limit on one event, which has up to two values.
 const LINE_BYTES_MAX: u64 = 1 << 30;
 
+/// The end of the error for credentials that the admin port has refused.
+pub const NEEDS_CREDENTIALS: &str = "; history needs the credentials (--auth) of the superuser, or \
+                                     of an identity that the ACL of / names with all permissions";
+
 /// Adds TLS to a connection, if the URL asks for it.
 pub type Secure = Arc<dyn Fn(TcpStream) -> io::Result<Box<dyn Stream>> + Send + Sync>;
 
@@ -69,10 +73,7 @@ impl Server {
                 "; Apache ZooKeeper and older Rookeeper servers do not serve their history, so use \
                  --config or --data-dir on that machine"
             }
-            401 | 403 => {
-                "; history needs the credentials (--auth) of the superuser, or of an identity that \
-                 the ACL of / names with all permissions"
-            }
+            401 | 403 => NEEDS_CREDENTIALS,
             404 => "; the URL's path must be admin.commandURL",
             _ => "",
         };

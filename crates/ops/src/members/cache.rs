@@ -15,6 +15,12 @@ const DISCOVERY_RETRY: Duration = Duration::from_secs(3);
 pub struct MemberCache(RefCell<Option<(Rc<Members>, Instant)>>);
 
 impl MemberCache {
+    /// The result of the last lookup, however old. This asks no server.
+    #[must_use]
+    pub fn last_found(&self) -> Option<Rc<Members>> {
+        self.0.borrow().as_ref().map(|(members, _)| members.clone())
+    }
+
     /// Returns the members. The last complete list stays in use while the ensemble has no quorum.
     pub async fn get(&self, inspector: &Inspector, seeds: &Seeds) -> Rc<Members> {
         let known = self.0.borrow().clone();

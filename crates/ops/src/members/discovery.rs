@@ -17,14 +17,57 @@ pub struct Members {
     pub is_complete: bool,
     /// The `server`, `group` and `weight` lines of that list.
     pub(crate) list: String,
+    /// The seeds that have not answered, each with the address that the list has for it.
+    aliases: Vec<(Server, Server)>,
 }
 
 impl Members {
     /// One server, without its ensemble.
     #[must_use]
     pub fn single(server: Server) -> Members {
-        let targets = vec![Target::named(None, server)];
-        Members { targets, is_complete: false, list: String::new() }
+        Members::named(vec![server])
+    }
+
+    /// These servers, without their ensemble.
+    #[must_use]
+    pub fn named(servers: Vec<Server>) -> Members {
+        let targets = servers.into_iter().map(|server| Target::named(None, server)).collect();
+        Members { targets, is_complete: false, list: String::new(), aliases: Vec::new() }
+    }
+
+    /// The members in `list`, which is that of the server `id` with the plain client port `own`.
+    /// This asks no server, so a port that the list lacks is an unchecked guess.
+    #[must_use]
+    pub fn listed(list: &str, id: i64, own: &Server) -> Members {
+        let members = parse(list);
+        let known = members.iter().find(|member| member.id == id);
+
+        let locate = |member: &Member| {
+            let named = if member.id == id { Some(own.clone()) } else { member.client_address() };
+            if named.is_some() {
+                return Target::of(member, named, Origin::Named);
+            }
+            let pattern = known.filter(|_| member.secure_client_address().is_none());
+            let guess = pattern.and_then(|known| guess_client(member, known, own.port));
+            Target::of(member, guess.filter(|guess| guess != own), Origin::Guess)
+        };
+        let mut targets: Vec<Target> = members.iter().map(locate).collect();
+
+        // A server that was removed from the ensemble keeps running.
+        targets.extend(known.is_none().then(|| Target::named(Some(id), own.clone())));
+        Members { targets, is_complete: true, list: keep_list(list), aliases: Vec::new() }
+    }
+
+    /// True if these are the members of the configuration `text`.
+    #[must_use]
+    pub fn has_list(&self, text: &str) -> bool {
+        self.list == keep_list(text)
+    }
+
+    /// The seeds that are members under another address, each with that address.
+    #[must_use]
+    pub fn aliases(&self) -> &[(Server, Server)] {
+        &self.aliases
     }
 
     /// True if a server has this id.
@@ -112,14 +155,19 @@ impl Inspector {
         let pattern = seeds.find_pattern(&members);
         let mut targets = join_all(members.iter().map(|it| self.locate(it, &seeds, pattern))).await;
 
+        let mut aliases = Vec::new();
         for (seed, identity) in &seeds.0 {
             let id = identity.as_ref().map(|it| it.id).filter(|_| is_complete);
-            let is_listed = id.is_some() && targets.iter().any(|target| target.id == id);
-            if !is_listed && !self.confirm_named(&targets, seed).await {
-                targets.push(Target::named(id, seed.clone()));
+            if id.is_some() && targets.iter().any(|target| target.id == id) {
+                continue;
+            }
+            match self.confirm_named(&targets, seed).await {
+                Some(server) if server != *seed => aliases.push((seed.clone(), server)),
+                Some(_) => {}
+                None => targets.push(Target::named(id, seed.clone())),
             }
         }
-        Members { targets, is_complete, list }
+        Members { targets, is_complete, list, aliases }
     }
 
     /// Returns the members in `list`, which is that of the server `id` at the address `own`.
@@ -138,7 +186,7 @@ impl Inspector {
             self.locate(member, &seeds, pattern.filter(|_| may_guess)).await
         };
         let targets = join_all(members.iter().map(|member| locate(member))).await;
-        Members { targets, is_complete: true, list: keep_list(list) }
+        Members { targets, is_complete: true, list: keep_list(list), aliases: Vec::new() }
     }
 
     /// Returns `wanted` in their order. They need not be among the current `members` yet.
@@ -155,7 +203,7 @@ impl Inspector {
         for (seed, _) in seeds.0.iter().filter(|(_, identity)| identity.is_none()) {
             self.confirm_named(&targets, seed).await;
         }
-        Members { targets, is_complete: true, list: String::new() }
+        Members { targets, is_complete: true, list: String::new(), aliases: Vec::new() }
     }
 
     /// Asks the seeds that have not named their id yet.
@@ -198,11 +246,12 @@ impl Inspector {
         }
     }
 
-    /// A guess needs no proof once the user has named that address too. Returns false if no target
-    /// has it.
-    async fn confirm_named(&self, targets: &[Target], seed: &Server) -> bool {
-        let target = self.find_target(targets, seed).await;
-        target.inspect(|target| target.origin.set(Origin::Named)).is_some()
+    /// A guess needs no proof once the user has named that address too. Returns the address as its
+    /// target has it.
+    async fn confirm_named(&self, targets: &[Target], seed: &Server) -> Option<Server> {
+        let target = self.find_target(targets, seed).await?;
+        target.origin.set(Origin::Named);
+        target.server.clone()
     }
 
     /// The target that has the address of `seed`, under any name.
@@ -306,6 +355,19 @@ mod tests {
         let list = "server.1=a:1:2\nserver.2=127.0.0.1:3:4;;5\nserver.3=127.0.0.1:6:7";
         let members = inspector.locate_listed(list, 1, &own).await;
         assert_eq!(Vec::from_iter(members.addresses().map(|(id, _)| id)), [Some(1), Some(3)]);
+    }
+
+    #[test]
+    fn a_list_alone_gives_the_addresses_that_it_has_or_suggests() {
+        let list = "server.1=a:1:2\nserver.2=b:1:2;7\nserver.3=c:1:2\nserver.4=d:1:2;;5\nversion=0";
+        let own = Server { host: "127.0.0.1".into(), port: 2181 };
+        let addresses = |id| {
+            let members = Members::listed(list, id, &own);
+            Vec::from_iter(members.addresses().map(|(_, server)| server.to_string()))
+        };
+
+        assert_eq!(addresses(1), ["127.0.0.1:2181", "b:7", "c:2181"]);
+        assert_eq!(addresses(9), ["b:7", "127.0.0.1:2181"]);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use formats::srvr::{Mode, field, hex};
 use serde::{Serialize, Serializer};
 
 /// The reply to `srvr`. The fields that are serialized are those of `rookeeper status --json`.
-#[derive(Default, Serialize)]
+#[derive(Clone, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Srvr {
     /// What the server does.

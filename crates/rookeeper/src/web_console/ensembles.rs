@@ -38,6 +38,8 @@ impl EnsembleOptions {
             directories: Vec::from_iter(self.member_files()),
             servers: self.connection.server,
             settings: self.connection.settings,
+            host_status: None,
+            host_files: None,
             is_read_only: self.read_only,
         })
     }

@@ -9,10 +9,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use command::{CommandError, CommandResult, eprint_line, outln};
-use config::{Admin, Scheme, WebConsole};
-use console::{Console, DEFAULT_PORT, Ensemble, Options, StartError};
+use config::{Scheme, ServerConfig};
+use console::{Console, DEFAULT_PORT, Ensemble, HostFiles, HostStatus, Options, StartError};
 use inspect::history::{Directory, Server};
-use server::memory_limit_bytes;
+use server::{StatusReader, memory_limit_bytes};
 use storage::DirectoryOptions;
 
 use self::ensembles::EnsembleOptions;
@@ -146,28 +146,58 @@ fn bind_embedded(options: Options) -> Result<Console, String> {
     Console::bind(Options { token, ..options }).map_err(|error| error.to_string())
 }
 
-/// Starts the console of the server whose plain client port is `address`. It is on loopback only
-/// (C-124). Returns its address; a failure does not stop the server.
-pub(crate) fn start_in_server(
-    config: &WebConsole,
-    address: SocketAddr,
-    admin: Option<(&Admin, SocketAddr)>,
-    files: Option<Directory>,
-) -> Option<SocketAddr> {
-    let address = reachable(address);
+/// The server in this process, as its console reads it.
+struct Host(StatusReader);
+
+impl HostStatus for Host {
+    fn usage(&self) -> Option<String> {
+        self.0.usage()
+    }
+
+    fn membership(&self) -> Option<(i64, String)> {
+        self.0.membership()
+    }
+}
+
+/// How a console reaches the server in its process.
+fn describe_host(config: &ServerConfig, server: &server::Server) -> Ensemble {
+    let admin = config.http.admin.as_ref().zip(server.admin_address());
     let admin = admin.filter(|(admin, _)| admin.scheme != Scheme::Https);
     let admin = admin.and_then(|(admin, address)| local_admin_port(address, &admin.command_url));
-    let ensemble = Ensemble {
-        servers: address.to_string(),
-        admin_ports: Vec::from_iter(admin),
-        directories: Vec::from_iter(files),
-        is_read_only: config.is_read_only,
-        ..Ensemble::default()
-    };
 
-    let options = Options::on_loopback(config.port, ensemble, memory_limit_bytes() / 4);
+    let console = config.http.console.as_ref();
+    let is_development =
+        config.access.trusts_loopback() && console.is_some_and(|it| it.is_for_development);
+    let files = history_files(config.dirs.options(), None);
+
+    // A tab has no certificate, so a superuser of the scheme `x509` does not count.
+    let access = &config.access;
+    let has_superuser = access.super_digest.is_some() || !access.sasl.super_users.is_empty();
+    let directory = Directory { is_member: Some(config.ensemble.is_some()), ..files.clone() };
+
+    Ensemble {
+        servers: reachable(server.address()).to_string(),
+        admin_ports: Vec::from_iter(admin),
+        directories: Vec::from_iter(is_development.then_some(files)),
+        host_status: Some(Box::new(Host(server.status_reader()))),
+        host_files: Some(HostFiles { directory, has_superuser }),
+        is_read_only: console.is_some_and(|it| it.is_read_only),
+        ..Ensemble::default()
+    }
+}
+
+/// Starts the console of a server that has one. It is on loopback only (C-124). Returns its
+/// address; a failure does not stop the server.
+pub(crate) fn start_in_server(
+    config: &ServerConfig,
+    server: &server::Server,
+) -> Option<SocketAddr> {
+    let settings = config.http.console.as_ref()?;
+    let ensemble = describe_host(config, server);
+
+    let options = Options::on_loopback(settings.port, ensemble, memory_limit_bytes() / 4);
     match bind_embedded(Options {
-        allowed_hosts: config.allowed_hosts.clone(),
+        allowed_hosts: settings.allowed_hosts.clone(),
         has_own_servers: true,
         available_memory: server::available_memory,
         ..options
