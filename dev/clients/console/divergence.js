@@ -28,12 +28,15 @@ function startMember(index, ports) {
 }
 
 const scenarios = {
-  async "findings and a member with another tree are reported"({ tab }) {
+  async "findings and a member with another tree are reported"({ tab, page }) {
     await tab.go("/cluster");
     await tab.see(".summary", /healthy.*3 of 3/);
 
     findings = [{ id: "counter-high", severity: "note", problem: "<b>high</b>", remedy: "replace it" }];
     await tab.see(".notice.warn", "Server 1: <b>high</b>; replace it [counter-high]");
+    await page.locator(".members a").first().click();
+    await tab.see(".finding", "counter-high <b>high</b>Remedy: replace it");
+    await page.goBack();
     findings = [{ id: "disk-full", severity: "error", problem: "full", remedy: "" }];
     await tab.see(".notice.bad", "Server 1: full [disk-full]");
     findings = [];

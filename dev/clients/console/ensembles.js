@@ -1,4 +1,4 @@
-// Scenarios for one console with several ensembles. Only the first has an admin port and `mntr`.
+// Scenarios for one console with several ensembles. Only the first has an admin port and `conf`.
 
 const assert = require("node:assert/strict");
 const { commandLine, runScenarios } = require("./harness.js");
@@ -35,7 +35,7 @@ const scenarios = {
     await tab.show("/app");
     await tab.see(".data", "second");
     await page.getByRole("link", { name: "History" }).click();
-    await tab.see(".notice", "needs an admin port");
+    await tab.see(".notice", "no source of history");
     assert.match(await page.title(), /生产/);
     await switchTo(tab, "test");
     await tab.see(".account", "super");
@@ -75,11 +75,18 @@ const scenarios = {
     for (const folder of ["", "ensembles/test3/"]) assert.equal((await status(folder)).status, 404);
   },
 
-  async "process memory is plotted with and without mntr"({ tab, page, url }) {
+  async "a member's resources need no four-letter word but srvr"({ tab, page, url }) {
     await page.goto(`${url}ensembles/test`);
-    await tab.see(".chart", /Process memory \/ znode data.* [\d.]+ MiB \/ [\d.]+ (Ki)?B$/);
     await switchTo(tab, "生产");
-    await tab.see(".chart", /Process memory\d.* [\d.]+ MiB$/);
+    await tab.see(".chart", /Process memory \/ znode data.* [\d.]+ MiB \/ [\d.]+ (Ki)?B$/);
+    await tab.checkAccessibility();
+
+    await page.locator(".members a").click();
+    await tab.see(".card", /Data–[\d.]+ [MGT]iB[\d.]+ [MGT]iB/);
+    await tab.see(".card", /MemoryProcess[\d.]+ MiB/);
+    await tab.see(".card", "does not use TLS");
+    await tab.see(".card", "Add conf to 4lw.commands.whitelist");
+    await tab.checkAccessibility();
   },
 
   async "one ensemble's identity needs a token, and --read-only covers all"({ tab, page }) {
@@ -111,9 +118,9 @@ const scenarios = {
   },
 };
 
-runScenarios({ ...scenarios, ...languages }, () => {
+runScenarios({ ...scenarios, ...languages }, async () => {
   cli.create("/app", "first");
   commandLine(second).create("/app", "second");
   const ensembles = [`test=${first} --admin-url ${admin}`, `生产=${second} --read-only`, `test2=${second}/app`];
-  return cli.startConsole(...ensembles.map((it) => `--ensemble=${it}`));
+  return { member: first, ...(await cli.startConsole(...ensembles.map((it) => `--ensemble=${it}`))) };
 });

@@ -61,9 +61,9 @@ class Tab {
   /** Script errors and violations of the content security policy. */
   errors = [];
 
-  static async open(browser, locale = "en-US") {
+  static async open(browser, locale = "en-US", device = { viewport: { width: 1280, height: 800 } }) {
     const tab = new Tab();
-    tab.page = await browser.newPage({ locale, ignoreHTTPSErrors: true, viewport: { width: 1280, height: 800 } });
+    tab.page = await browser.newPage({ locale, ignoreHTTPSErrors: true, ...device });
     tab.page.setDefaultTimeout(DEADLINE_MS);
     tab.page.on("pageerror", (error) => tab.errors.push(error.stack));
     tab.page.on("console", (it) => /Content Security|Trusted/.test(it.text()) && tab.errors.push(it.text()));

@@ -19,22 +19,28 @@ const failureOf = (page, operation) =>
 const scenarios = {
   async "history needs what a restore needs"({ tab, page }) {
     await tab.show("/app");
+    await tab.press("Delete");
+    await tab.see("dialog", "You cannot undo this in this session");
+    await tab.confirm("Cancel");
+
     await page.getByRole("link", { name: "History" }).click();
-    await tab.see(".notice", "sign in with digest as the superuser");
+    await tab.see(".state", "sign in with digest as the superuser");
     assert.match(await failureOf(page, "undo"), /^NoAuth/);
     await tab.signIn("digest", "super", "wrong");
     await tab.see(".tools", "password not verified");
-    await tab.see(".notice", "Not authorized");
+    await tab.see(".state", "Not authorized");
     assert.match(await failureOf(page, "undo"), /Not authorized/);
-    await page.evaluate("sessionStorage.clear()");
-    await page.reload();
-    await tab.signIn("digest", "super", "test");
-    await tab.seeNo("dialog");
+
+    await tab.press("Sign in…");
+    await tab.type("User", "super");
+    await tab.type("Password", "test");
+    await tab.confirm("Sign in");
   },
 
-  async "a change shows its client and its difference, as text"({ tab }) {
+  async "a change shows its client and its difference, as text"({ tab, page }) {
     await tab.see(".change", /setData\/app\/db.*digest:<i>ann.*- host=db1\+ host=<b>db2 {2}port=5432/);
     await tab.seeNo(".change :is(b, i)");
+    assert.deepEqual(await page.locator(".change mark").allInnerTexts(), ["db1", "<b>db2"]);
     const padding = "配".repeat(46_000);
     cli.create("/long", `${padding}旧${padding}`);
     cli.set("/long", `${padding}新${padding}`);
@@ -60,6 +66,7 @@ const scenarios = {
   async "a change after the plan stops the undo"({ tab, page }) {
     await page.locator(".change", { hasText: "setData" }).getByRole("button").click();
     await tab.see("dialog tr", /setData\/app\/db- host=<b>db2\+ host=db1/);
+    await tab.see("dialog ins mark", "db1");
     await tab.seeNo("dialog tr", "bytes");
     await tab.checkAccessibility();
     cli.set("/app/db", "host=<b>db3\nport=5432");
@@ -94,6 +101,22 @@ const scenarios = {
     await tab.press("Show plan");
     await tab.confirm("Apply");
     assert.deepEqual(["/live/jobs", "/live/jobs/a"].map(cli.get), ["recreated", "lost"]);
+  },
+
+  async "a deletion offers an undo, which restores nothing that others deleted"({ tab, page }) {
+    for (const name of ["a/x", "b", "c"]) cli.create(`/pick/${name}`, name);
+    await tab.show("/pick/c");
+    for (const name of ["a", "b"]) await page.locator(`.row[data-path="/pick/${name}"] .check`).click();
+    await page.locator(".selection").getByText("Delete").click();
+    await tab.see("dialog", "You can undo this");
+    await tab.confirm("Delete 3 znodes");
+
+    cli.run(["delete", "/pick/c"]);
+    await tab.press("Undo");
+    await tab.see("dialog tr", "create/pick/a/x");
+    await tab.confirm("Apply");
+    assert.equal(cli.get("/pick/a/x"), "a/x");
+    assert.equal(cli.run(["ls", "/pick"]).toString(), "a\nb\n");
   },
 
   async "history, the plan and the search read GBK as the editor does"({ tab, page }) {

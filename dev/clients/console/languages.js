@@ -3,12 +3,13 @@
 const assert = require("node:assert/strict");
 const { Tab } = require("./harness.js");
 
-/** @typedef {{ page: import("playwright-core").Page, url: string }} Context */
+/** @typedef {{ page: import("playwright-core").Page, url: string, member: string }} Context */
 
 /** Terms that Chinese text keeps, and the names and data of the scenarios. */
 const KEPT = new Set(
   `rookeeper zookeeper english leader acl zxid czxid mzxid pzxid kib mib json yaml xml gzip zlib gbk utf ttl
-   shift jis euc stat url lock curator kazoo spring cloud dubbo digest world anyone test app first super`.split(/\s+/),
+   shift jis euc stat url lock curator kazoo spring cloud dubbo digest world anyone test app first super
+   gib tib fsync tls`.split(/\s+/),
 );
 
 /** @param {Context} context @param {string} locale */
@@ -53,7 +54,7 @@ module.exports = {
   async "Chinese pages and errors show no English"(context) {
     const tab = await open(context, "zh-CN");
     await tab.go("/tree/app?history");
-    await tab.see(".notice", /历史记录含有.*登录为超级用户/);
+    await tab.see(".state", /历史记录含有.*登录为超级用户/);
     await tab.press("登录");
     await tab.type("用户", "super");
     await tab.type("密码", "test");
@@ -61,6 +62,7 @@ module.exports = {
     await tab.see(".account", "super");
     for (const [route, selector] of [
       ["/cluster", ".legend b"],
+      [`/cluster/${context.member}`, ".page:has(.resources) .legend b"],
       ["/sessions", ".sessions-page td"],
       ["/tree/app", ".data"],
       ["/tree/app?history", ".change"],

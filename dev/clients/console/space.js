@@ -30,6 +30,7 @@ const scenarios = {
     await tab.see(".notice", /\/app\/wide has a child list of .* close to/);
     await tab.see(".notice", /hidden by ACLs: 1\..*\/secret/);
     await tab.see("td a", MARKUP);
+    await tab.see("figure", /^ChildrenTheir children.*app[\d.]+% · .*share of the memory/);
     await tab.checkAccessibility();
 
     await tab.enter("By count");
@@ -43,6 +44,8 @@ const scenarios = {
     await page.getByRole("link", { name: "wide", exact: true }).press("Enter");
     await tab.see("h1:focus", "/app/wide");
     await tab.see("td", "790 smaller");
+    await tab.see(".verdict", "99.9% is in /app/wide and its children");
+    await tab.seeNo(".icicle");
 
     await page.getByRole("link", { name: "Open in the tree" }).click();
     await page.locator(".detail").getByRole("link", { name: "Space" }).click();
@@ -64,7 +67,7 @@ const scenarios = {
     const tab = await Tab.open(page.context().browser(), "zh-CN");
     await tab.page.setViewportSize({ width: 360, height: 740 });
     await tab.page.goto(`${url}#/space/app/wide`);
-    await tab.see(".icicle");
+    await tab.see(".verdict");
     assert.ok(await tab.page.locator("main").evaluate((it) => it.scrollWidth <= it.clientWidth));
 
     await tab.press("清理…");

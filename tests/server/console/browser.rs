@@ -83,7 +83,7 @@ fn console_shows_history_and_undoes_it() -> Result<()> {
     let mut server = Server::start(Kind::rookeeper(), &settings)?;
     server.wait_for_log("console is at")?;
     let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/"), admin];
-    run("history.js", &arguments, &mut server, 7)
+    run("history.js", &arguments, &mut server, 8)
 }
 
 #[test]
@@ -127,7 +127,7 @@ impl Target for Mocks {
 
 fn check_pages(kind: Kind) -> Result<()> {
     let ensemble = Ensemble::of(&vec![kind; 3]).start()?;
-    run("pages.js", &[ensemble.connect_string()], &mut LeaderKiller(ensemble), 18)
+    run("pages.js", &[ensemble.connect_string()], &mut LeaderKiller(ensemble), 21)
 }
 
 fn check_space(kind: Kind) -> Result<()> {

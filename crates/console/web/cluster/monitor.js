@@ -1,14 +1,11 @@
-// Samples the members, and keeps their recent history for the plots and the list of events.
+// Follows the present state of the members, for the header and the cluster page.
 
 import { call } from "../lib/api.js";
 import { t } from "../lib/i18n.js";
 import { poll } from "../lib/poll.js";
+import { badge } from "../lib/widgets.js";
 
 /** @import { Member, Sample } from "../lib/api.js" */
-/** @typedef {{ timeMs: number, date: number, text: string, tone: string }} ClusterEvent */
-
-export const HISTORY_MS = 300_000;
-const EVENTS_MAX = 50;
 
 /** The intervals while the cluster page is shown, and while only the header is. */
 const INTERVAL_MS = 1000;
@@ -30,13 +27,29 @@ const STATES = new Map([
   ["unknown", t("unknown")],
 ]);
 
+/** @type {Record<string, string>} */
+const TONES = {
+  healthy: "good",
+  diverged: "bad",
+  unavailable: "bad",
+  unreachable: "bad",
+  leader: "accent",
+  standalone: "accent",
+  follower: "good",
+  observer: "good",
+  down: "bad",
+};
+
 /** @param {string} state The health of an ensemble, or the role of a member. */
 export const stateName = (state) => STATES.get(state) ?? state;
 
-/** @param {Member} member */
+/** @param {string} state The health of an ensemble, or the role of a member. */
+export const stateBadge = (state) => badge(stateName(state), TONES[state] ?? "warn");
+
+/** @param {Pick<Member, "role">} member */
 export const isServing = (member) => ["leader", "follower", "observer", "standalone"].includes(member.role);
 
-/** @param {Member} member */
+/** @param {Pick<Member, "id" | "address">} member */
 export const memberName = ({ id, address }) => (id === null ? (address ?? "") : t("Server {id}", { id }));
 
 /** @param {string} zxid */
@@ -45,22 +58,14 @@ export const epochOf = (zxid) => Number(BigInt(zxid) >> 32n);
 /** The member that orders writes. @param {Sample} sample */
 export const primaryOf = (sample) => sample.members.find((it) => it.role === "leader" || it.role === "standalone");
 
-/** The same member in another sample. @param {Member} member @param {Sample | undefined} sample */
-export const findIn = (member, sample) =>
-  sample?.members.find((it) => (member.address ? it.address === member.address : it.id === member.id));
-
 class Monitor {
-  /** @type {Sample[]} */
-  samples = [];
-  /** The newest first. @type {ClusterEvent[]} */
-  events = [];
+  /** @type {Sample | undefined} */
+  latest;
+  /** The sample before the latest. @type {Sample | undefined} */
+  previous;
   /** @type {(() => void) | undefined} */
   #onSample;
   #refresh = () => {};
-
-  get latest() {
-    return this.samples.at(-1);
-  }
 
   /** @param {() => void} onSample */
   start(onSample) {
@@ -83,33 +88,10 @@ class Monitor {
 
   /** @param {Sample} sample */
   #add(sample) {
-    const last = this.latest;
-    if (last?.timeMs === sample.timeMs) return;
-    const changes = sample.members.flatMap((member) => describeChange(findIn(member, last), member) ?? []);
-    // Within one sample, an election follows the outage that caused it.
-    changes.sort((one, other) => Number(one.tone === "accent") - Number(other.tone === "accent"));
-    const events = changes.map((change) => ({ ...change, timeMs: sample.timeMs, date: Date.now() }));
-    this.events = [...events.reverse(), ...this.events].slice(0, EVENTS_MAX);
-    // The time starts anew when the console restarts.
-    const isRecent = (/** @type {Sample} */ it) => it.timeMs < sample.timeMs && it.timeMs > sample.timeMs - HISTORY_MS;
-    this.samples = [...this.samples.filter(isRecent), sample];
+    if (this.latest?.timeMs === sample.timeMs) return;
+    this.previous = this.latest;
+    this.latest = sample;
   }
-}
-
-/** @param {Member | undefined} before @param {Member} now */
-function describeChange(before, now) {
-  if (!before) return undefined;
-  const [name, role] = [memberName(now), stateName(now.role)];
-  if (now.divergence && !before.divergence) return { text: t("{name} has diverged", { name }), tone: "bad" };
-  if (now.role === "leader" && now.zxid) {
-    const isNew = before.role !== "leader" || epochOf(before.zxid ?? "0") !== epochOf(now.zxid);
-    const text = t("{name} became the leader in epoch {epoch}", { name, epoch: epochOf(now.zxid) });
-    return isNew ? { text, tone: "accent" } : undefined;
-  }
-  if (before.role === now.role) return undefined;
-  if (isServing(now)) return { text: t("{name} is serving as {role}", { name, role }), tone: "good" };
-  if (now.role === "down") return { text: t("{name} is down", { name }), tone: "bad" };
-  return { text: t("{name} is {role}", { name, role }), tone: "warn" };
 }
 
 export const monitor = new Monitor();

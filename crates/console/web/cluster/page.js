@@ -1,79 +1,54 @@
-// The cluster page: members, plots and events.
+// The cluster page: the members now, and their past. With an address in its path, it shows that member.
 
 import { fill, h, patch } from "../lib/dom.js";
-import { bytes, compact, dateTime, number } from "../lib/format.js";
+import { number } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { translateMessage } from "../lib/messages.js";
-import { badge, card, emptyState, facts, loading, notice, numeric, table } from "../lib/widgets.js";
-import { Chart } from "./chart.js";
-import { epochOf, findIn, isServing, memberName, monitor, primaryOf, stateName } from "./monitor.js";
+import { memberUrl } from "../lib/routes.js";
+import { card, facts, loading, notice, numeric, table } from "../lib/widgets.js";
+import { errorOf, showMember, versionOf } from "./member.js";
+import { epochOf, isServing, memberName, monitor, primaryOf, stateBadge } from "./monitor.js";
+import { PastView } from "./plots.js";
 
 /** @import { Member, Sample } from "../lib/api.js" */
-/** @typedef {(now: Member, before: Member | undefined, seconds: number) => number | null | undefined} Measure */
-
-const MNTR_HINT = t("Add mntr to 4lw.commands.whitelist to plot the size of the data and current latency.");
-
-/** @type {Record<string, string>} */
-const TONES = {
-  healthy: "good",
-  degraded: "warn",
-  diverged: "bad",
-  unavailable: "bad",
-  unreachable: "bad",
-  leader: "accent",
-  standalone: "accent",
-  follower: "good",
-  observer: "good",
-  down: "bad",
-};
-
-/** @param {Sample} sample */
-export const healthBadge = (sample) => badge(stateName(sample.health), TONES[sample.health]);
 
 /** @type {import("../lib/routes.js").Page} */
-export function clusterPage(root, _route, signal) {
-  const [summary, members, events] = [h("section", { class: "card summary" }, loading()), h("div"), h("div")];
-  const charts = [new Chart(), new Chart(), new Chart(), new Chart()];
-  const [hint, lastEvent] = [h("p", { class: "hint" }), h("div", { role: "status" })];
-  fill(root, summary);
+export function clusterPage(root, route, signal) {
+  if (route.path !== "/") return showMember(root, route.path.slice(1), signal);
+
+  const summary = h("section", { class: "card summary" }, loading());
+  const members = h("div", { class: "members", onclick: openRow });
+  const past = new PastView(signal);
+  fill(root, summary, past.element);
+
   function draw() {
     const sample = monitor.latest;
     if (!sample) return;
-    if (!members.isConnected) {
-      const grid = h(
-        "div",
-        { class: "columns" },
-        charts.map((chart) => chart.element),
-      );
-      root.append(card(t("Members"), [lastEvent], members), grid, hint, card(t("Events"), [], events));
-    }
-    const hasMetrics = monitor.samples.some((it) => it.members.some((member) => member.metrics));
+    if (!members.isConnected) summary.after(card(t("Members"), [past.lastEvent], members));
     patch(summary, describeEnsemble(sample));
     patch(members, describeMembers(sample));
-    patch(lastEvent, listEvents(monitor.events.slice(0, 1)));
-    patch(
-      events,
-      monitor.events.length > 0
-        ? listEvents(monitor.events)
-        : emptyState(t("No events"), t("Elections and outages appear here as they happen.")),
-    );
-    patch(hint, !hasMetrics && MNTR_HINT);
-    for (const [index, plot] of plots(sample, hasMetrics).entries()) charts[index]?.draw(plot);
   }
+
   monitor.follow(draw, signal);
   draw();
 }
 
+/** Follows the link of a member's row, unless the user is selecting its text. @param {MouseEvent} event */
+function openRow({ target }) {
+  if (!(target instanceof Element) || target.closest("a") || getSelection()?.isCollapsed === false) return;
+  target.closest("tr")?.querySelector("a")?.click();
+}
+
 /** @param {Sample} sample */
 function describeEnsemble(sample) {
-  const [primary, before] = [primaryOf(sample), monitor.samples.at(-2)];
+  const [primary, before] = [primaryOf(sample), monitor.previous];
   const earlier = before && primaryOf(before)?.zxid;
   const isComparable = before && earlier && primary?.zxid && epochOf(earlier) === epochOf(primary.zxid);
   const writes = isComparable ? Number(BigInt(primary.zxid ?? 0) - BigInt(earlier)) : -1;
   const rate = before && writes >= 0 ? Math.round((1000 * writes) / (sample.timeMs - before.timeMs)) : null;
   const serving = sample.members.filter(isServing).length;
   return facts([
-    [t("Health"), healthBadge(sample)],
+    [t("Health"), stateBadge(sample.health)],
     [t("Serving"), t("{serving} of {total}", { serving, total: sample.members.length })],
     [t("Leader"), primary?.role === "standalone" ? t("standalone") : primary ? memberName(primary) : t("none")],
     [t("Epoch"), number(primary?.zxid ? epochOf(primary.zxid) : null)],
@@ -88,13 +63,13 @@ function describeMembers({ members }) {
   const headings = ["ID", t("Role"), t("Address"), t("Zxid"), ...figures, t("Version")];
   const rows = members.map((it) => [
     number(it.id),
-    badge(stateName(it.role), TONES[it.role] ?? "warn"),
-    h("span", { class: "mono nowrap" }, it.address ?? t("unknown")),
+    stateBadge(it.role),
+    it.address ? h("a", { href: memberUrl(it.address), class: "mono nowrap" }, it.address) : t("unknown"),
     h("span", { class: "mono nowrap" }, it.zxid ?? "–"),
     number(it.lag),
     it.latencyAvgMs === null ? "–" : `${number(it.latencyAvgMs)} / ${number(it.latencyMaxMs)} ms`,
     number(it.connections),
-    h("span", { class: "nowrap", title: it.version ?? "" }, it.version?.replace(/-+[0-9a-f]{7,}.*|,.*/, "") ?? "–"),
+    h("span", { class: "nowrap", title: it.version ?? "" }, versionOf(it)),
   ]);
   return [table(headings, rows), ...members.flatMap(describeProblems)];
 }
@@ -111,63 +86,6 @@ function describeProblems(member) {
     return notice(`${about(message)} [${id}]`, severity === "note" ? "warn" : "bad");
   });
 
-  // The error of a member that is kept out repeats that finding.
-  const error = !member.findings.some((it) => it.id === "kept-out") && member.error;
+  const error = errorOf(member);
   return [...findings, ...member.unchecked.map(notChecked), error && h("p", { class: "hint" }, about(error))];
-}
-
-/** @param {typeof monitor.events} events */
-const listEvents = (events) =>
-  h(
-    "ul",
-    { class: "events" },
-    events.map(({ date, text, tone }) => h("li", { class: tone }, h("time", {}, dateTime(date)), text)),
-  );
-
-/** The increase of a counter, unless it was reset. @param {number | null} [now] @param {number | null} [before] */
-const increase = (now, before) =>
-  typeof now === "number" && typeof before === "number" && now >= before ? now - before : NaN;
-
-/** @type {Measure} */
-function currentLatency({ metrics }, before) {
-  const requests = increase(metrics?.latencyCount, before?.metrics?.latencyCount);
-  return requests === 0 ? 0 : increase(metrics?.latencySumMs, before?.metrics?.latencySumMs) / requests;
-}
-
-/** @param {Sample} latest @param {boolean} hasMetrics */
-function plots(latest, hasMetrics) {
-  const { samples, events } = monitor;
-  const [times, marks] = [samples.map((it) => it.timeMs), events.map((it) => it.timeMs)];
-  /** @param {string} title @param {(value: number) => string} format @param {Measure} measure */
-  function plot(title, format, measure) {
-    const series = latest.members.map((member) => ({
-      name: memberName(member),
-      values: samples.map((sample, index) => {
-        const [now, before] = [findIn(member, sample), samples[index - 1]];
-        const value = now && measure(now, findIn(member, before), (sample.timeMs - (before?.timeMs ?? 0)) / 1000);
-        return typeof value === "number" && Number.isFinite(value) ? value : null;
-      }),
-    }));
-    return { title, times, series, marks, format };
-  }
-  function memory() {
-    const process = plot(t("Process memory"), bytes, (now) => now.processBytes);
-    const data = plot(t("Memory for znode data"), bytes, (now) => now.metrics?.dataBytes);
-    const hasProcess = process.series.some((it) => it.values.some(Boolean));
-    if (!hasProcess) return hasMetrics ? data : plot(t("Znodes"), compact, (now) => now.znodes);
-    if (!hasMetrics) return process;
-    const series = process.series.map((it, index) => ({ ...it, part: data.series[index]?.values }));
-    return { ...process, title: t("Process memory / znode data (dashed)"), series };
-  }
-  /** @type {Measure} */
-  const requestRate = (now, before, seconds) => increase(now.received, before?.received) / seconds;
-  const ms = (/** @type {number} */ value) => `${compact(value)} ms`;
-  return [
-    plot(t("Requests per second"), compact, requestRate),
-    hasMetrics
-      ? plot(t("Latency"), ms, currentLatency)
-      : plot(t("Average latency since start"), ms, (now) => now.latencyAvgMs),
-    plot(t("Connections"), compact, (now) => now.connections),
-    memory(),
-  ];
 }

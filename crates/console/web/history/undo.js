@@ -7,10 +7,18 @@ import { visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { translateMessage } from "../lib/messages.js";
 import { badge, checkbox, field, notice, option, table, textInput, toast, truncation } from "../lib/widgets.js";
-import { unifiedDiffView } from "../znode/diff.js";
+import { unifiedDiffViews } from "../znode/diff.js";
 
 /** @import { UndoPlan } from "../lib/api.js" */
 /** @import { Step } from "../lib/dialog.js" */
+
+/**
+ * @typedef {object} Choice
+ * @property {string} to
+ * @property {boolean} prune
+ * @property {boolean} missingOnly
+ * @property {string} [deletedBy] A session. What others have deleted since that moment stays deleted.
+ */
 
 /** @type {Record<string, string>} */
 const TONES = { create: "good", setData: "accent", setAcl: "accent", delete: "bad", skip: "warn" };
@@ -31,7 +39,7 @@ export const actionBadge = (action) => badge(ACTIONS[action] ?? action, TONES[ac
 
 /**
  * @param {string} path
- * @param {{ to: string, prune: boolean, missingOnly: boolean } | undefined} choice Without one, the dialog asks first.
+ * @param {Choice | undefined} choice Without one, the dialog asks first.
  * @param {() => void} onDone
  */
 export function undoSubtree(path, choice, onDone) {
@@ -41,7 +49,8 @@ export function undoSubtree(path, choice, onDone) {
   const missingOnly = checkbox(choice?.missingOnly);
   prune.onchange = () => (missingOnly.checked = false);
   missingOnly.onchange = () => (prune.checked = false);
-  const flags = () => ({ prune: prune.checked, missingOnly: missingOnly.checked });
+  const deletedBy = () => (missingOnly.checked && moment.value === choice?.to ? choice.deletedBy : undefined);
+  const flags = () => ({ prune: prune.checked, missingOnly: missingOnly.checked, deletedBy: deletedBy() });
   const prepare = async () => review(await call("undo", { path, to: moment.value, ...flags() }));
 
   function ask() {
@@ -59,10 +68,10 @@ export function undoSubtree(path, choice, onDone) {
     });
   }
 
-  /** @param {UndoPlan} plan @param {string} [problem] @returns {Step} */
-  function review(plan, problem) {
+  /** @param {UndoPlan} plan @param {string} [problem] @returns {Promise<Step>} */
+  async function review(plan, problem) {
     const scope = missingOnly.checked && h("p", {}, t("Only missing znodes are created. Existing ones are kept."));
-    const content = [problem && notice(problem, "bad"), scope, ...planView(plan)];
+    const content = [problem && notice(problem, "bad"), scope, ...(await planView(plan))];
     if (plan.requests === 0) return { content, back: ask };
     return { content, back: ask, action: t("Apply"), isDangerous: true, run: () => apply(plan) };
   }
@@ -73,7 +82,7 @@ export function undoSubtree(path, choice, onDone) {
     if (!plan.isApplied) {
       const changed = visible(firstDifference(plan, shown) ?? firstDifference(shown, plan) ?? path);
       const problem = t("Nothing was written: {path} has changed. This is the new plan.", { path: changed });
-      return dialog.show(review(plan, problem));
+      return dialog.show(await review(plan, problem));
     }
     dialog.close();
     toast(
@@ -95,11 +104,12 @@ function firstDifference(one, other) {
 }
 
 /** @param {UndoPlan} plan */
-function planView({ toText, summary, notes, rows, total }) {
-  const cells = rows.map(({ action, path, detail, diff }) => [
+async function planView({ toText, summary, notes, rows, total }) {
+  const diffs = await unifiedDiffViews(rows.map((it) => it.diff));
+  const cells = rows.map(({ action, path, detail }, index) => [
     actionBadge(action),
     h("span", { class: "mono" }, visible(path)),
-    diff ? unifiedDiffView(diff) : visible(translateMessage(detail)),
+    diffs[index] || visible(translateMessage(detail)),
   ]);
   return [
     h("p", {}, t("Back to {moment}. {summary}", { moment: toText, summary: translateMessage(summary) })),

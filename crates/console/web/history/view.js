@@ -1,6 +1,6 @@
 // The history tab of a znode: the changes in its subtree, and what was deleted.
 
-import { call } from "../lib/api.js";
+import { call, isKind } from "../lib/api.js";
 import { fill, h } from "../lib/dom.js";
 import { dateTime, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
@@ -21,10 +21,12 @@ import {
   truncation,
   znodeHeader,
 } from "../lib/widgets.js";
-import { unifiedDiffView } from "../znode/diff.js";
+import { signIn } from "../shell/account.js";
+import { unifiedDiffViews } from "../znode/diff.js";
 import { actionBadge, undoSubtree } from "./undo.js";
 
 /** @import { PastChange, Timeline } from "../lib/api.js" */
+/** @import { Child } from "../lib/dom.js" */
 
 const PERIODS = { "1h": t("Last hour"), "1d": t("Last day"), "7d": t("Last week"), "": t("All history") };
 
@@ -58,17 +60,34 @@ export function showHistory(root, path, signal, onWrite) {
     const placeholder = loading();
     period = periods.value;
     fill(body, placeholder);
-    const reply = call("history", { path, since: period || null }, signal);
-    const content = await reply.then((timeline) => timelineView(timeline, onDone), errorNotice);
+
+    let content;
+    let isDenied = false;
+    try {
+      content = await timelineView(await call("history", { path, since: period || null }, signal), onDone);
+    } catch (error) {
+      isDenied = isKind(error, "NoAuth");
+      content = isDenied ? denial(error) : errorNotice(error);
+    }
+
     // A later load has removed the placeholder.
     if (placeholder.isConnected) fill(body, content);
-    undo.hidden = !canWrite();
+    undo.hidden = !canWrite() || isDenied;
   }
   load();
 }
 
+/** The header notices a new session, and shows the page anew. @param {unknown} error */
+function denial(error) {
+  const state = emptyState(t("This session may not read the history"), visible(messageOf(error)));
+  state.append(h("p", {}, button(t("Sign in…"), () => signIn(() => {}), "primary")));
+  return h("section", { class: "card" }, state);
+}
+
 /** @param {Timeline} timeline @param {() => void} onDone */
-function timelineView({ changes, total, deleted, notes }, onDone) {
+async function timelineView({ changes, total, deleted, notes }, onDone) {
+  const diffs = await unifiedDiffViews(changes.map((it) => it.diff));
+
   /** @param {string} label @param {PastChange} change */
   const undoButton = (label, { path, before, operation }, missingOnly = false) =>
     canWrite() &&
@@ -86,7 +105,9 @@ function timelineView({ changes, total, deleted, notes }, onDone) {
     card(
       t("Changes"),
       [h("span", { class: "hint" }, t("Newest first; times in {zone}", { zone }))],
-      changes.map((it) => changeView(it, it.cause !== "sessionEnd" && undoButton(t("Undo from here"), it))),
+      changes.map((it, index) =>
+        changeView(it, diffs[index], it.cause !== "sessionEnd" && undoButton(t("Undo from here"), it)),
+      ),
       total === 0 && emptyState(t("No changes in this period")),
       truncation(changes.length, total),
     ),
@@ -100,14 +121,14 @@ const clientName = (client) => visible(translateMessage(client));
 const link = (path) =>
   h("a", { href: historyUrl(path), class: "mono", title: visible(path) }, visible(decodePath(path)));
 
-/** @param {PastChange} change @param {import("../lib/dom.js").Child} undo */
-function changeView({ operation, path, timeMs, zxid, session: id, client, cause, diff }, undo) {
+/** @param {PastChange} change @param {Child} diff @param {Child} undo */
+function changeView({ operation, path, timeMs, zxid, session: id, client, cause }, diff, undo) {
   const origin = [dateTime(timeMs), `zxid ${zxid}`, t("session {id}", { id }), clientName(client), CAUSES[cause]];
   return h(
     "article",
     { class: "change" },
     h("header", {}, actionBadge(operation), link(path), undo),
     h("div", { class: "hint" }, origin.filter(Boolean).join(" · ")),
-    diff && unifiedDiffView(diff),
+    diff,
   );
 }

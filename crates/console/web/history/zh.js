@@ -42,4 +42,6 @@ export default {
   "Undo from here": "撤销此次及后续变更",
   "No changes in this period": "这段时间内没有变更",
   "session {id}": "会话 {id}",
+  "This session may not read the history": "当前会话无权读取历史记录",
+  "Sign in…": "登录…",
 };

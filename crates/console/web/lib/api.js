@@ -44,6 +44,39 @@ import { ensembleName } from "./session.js";
  * @property {{ dataBytes: number, latencySumMs: number, latencyCount: number } | null} metrics
  *
  * @typedef {{ timeMs: number, health: string, members: Member[] }} Sample
+ *
+ * @typedef {object} MemberDetail
+ * @property {Member} member
+ * @property {boolean} hasChecks False if the member makes no checks, so that no findings say nothing.
+ * @property {MaybeNumber} uptimeMs
+ * @property {Record<"processBytes" | "usedBytes" | "limitBytes" | "dataBytes", MaybeNumber>} memory
+ * @property {({ use: "data" | "log" } & Record<"freeBytes" | "totalBytes" | "filesBytes", MaybeNumber>)[]} disks
+ * @property {{ use: "client" | "quorum", expiresMs: number }[] | null} certificates
+ * @property {[string, string][] | null} settings
+ * @property {string[]} disabledWords
+ *
+ * @typedef {object} ClusterEvent
+ * @property {number} timeMs
+ * @property {"election" | "role" | "restart" | "rejoin" | "diverged"} kind
+ * @property {MaybeNumber} id
+ * @property {MaybeText} address
+ * @property {MaybeText} [role]
+ * @property {MaybeNumber} [epoch]
+ *
+ * @typedef {"requestRate" | "averageLatencyMs" | "latencyMs" | "fsyncMs" | "connections" | "znodes"
+ *   | "processBytes" | "dataBytes"} Measure
+ *
+ * @typedef {object} Past What the console's process remembers. Its times are dates.
+ * @property {number} fromMs
+ * @property {number} nowMs
+ * @property {number} startedMs
+ * @property {number} gapMs Points that are further apart have a hole between them.
+ * @property {number[]} times
+ * @property {({ id: MaybeNumber, address: string } & Record<Measure, MaybeNumber[]>)[]} members
+ * @property {ClusterEvent[]} events Of the last 24 hours, the newest first.
+ * @property {number} eventsTotal
+ *
+ * @typedef {number | null} MaybeNumber
  * @typedef {string | null} MaybeText
  * @typedef {{ servers: string, isReadOnly: boolean, state: string, session: MaybeText, cause: MaybeText }} Status
  * @typedef {{ stat: Stat, acl: string[], isReadable: boolean, data: MaybeText }} Znode
@@ -122,7 +155,8 @@ import { ensembleName } from "./session.js";
  *   word: WordResponse[], stats: Entry[], scan: Entry[], previews: Entry[],
  *   children: { stat: Stat, names: string[] }, sample: { seconds: number, counts: Record<string, number> },
  *   get: Znode, set: { stat: Stat }, "set-acl": { stat: Stat }, create: { path: string },
- *   count: Extent, delete: { znodes: number }, copy: Outcome, import: Outcome,
+ *   count: Extent, delete: { znodes: number, before: string, session: string }, copy: Outcome, import: Outcome,
+ *   "can-undo": { state: "yes" | "denied" | "no", message: MaybeText }, series: Past, member: MemberDetail,
  *   export: Outcome & { text: string }, compare: Comparison, "preview-import": ImportPreview,
  *   diff: number[][][], "set-acls": { znodes: number },
  *   "preview-acls": { rows: { path: string, acl: string[] }[], total: number, unchanged: number, fingerprint: string },
@@ -154,6 +188,7 @@ const SUBTREE_OPERATIONS = [
   "set-acls",
   "history",
   "undo",
+  "can-undo",
 ];
 
 /** A tab has a session for each ensemble that it has shown. */

@@ -69,10 +69,13 @@ export default {
   "a sequence counter: the numbers of its children start again at 0": "顺序计数器：其子节点的序号会重新从 0 开始",
   "the parent of an idle kazoo lock: that Lock does not create it again, and fails with NoNode":
     "空闲的 kazoo 锁的父节点：该 Lock 不会重新创建它，并会因 NoNode 而失败",
-  "history needs an admin port": "查看历史需要 AdminServer 端口",
-  "on a member, rookeeper console --config zoo.cfg needs none": "在成员上运行 rookeeper console --config zoo.cfg 则不需要",
-  "set admin.enableServer=true in a server, or run rookeeper console --admin-url URL":
-    "请在服务器上设置 admin.enableServer=true，或运行 rookeeper console --admin-url URL",
+  "this console has no source of history": "此控制台没有历史记录的来源",
+  "on a member, run rookeeper console --config zoo.cfg, or name a Rookeeper server's admin port with --admin-url URL":
+    "请在成员上运行 rookeeper console --config zoo.cfg，或用 --admin-url URL 指定 Rookeeper 服务器的 AdminServer 端口",
+  "history holds old secrets, and this server has no superuser": "历史记录含有以往的敏感数据，而该服务器没有超级用户",
+  "set DigestAuthenticationProvider.superDigest, or run rookeeper console --config zoo.cfg on its machine":
+    "请设置 DigestAuthenticationProvider.superDigest，或在该服务器所在的机器上运行 rookeeper console --config zoo.cfg",
+  "sign in as the superuser, with the right password": "请使用正确的密码登录为超级用户",
   "history holds old secrets": "历史记录含有以往的敏感数据",
   "sign in with digest as the superuser, or as a user that the ACL of / names with all permissions":
     "请通过 digest 登录为超级用户，或在 / 的 ACL 中拥有全部权限的用户",

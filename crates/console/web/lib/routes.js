@@ -25,6 +25,9 @@ export const historyUrl = (path) => `${znodeUrl(path)}?history`;
 /** @param {string} id */
 export const sessionUrl = (id) => `#/sessions/${encodeURIComponent(id)}`;
 
+/** @param {string} address */
+export const memberUrl = (address) => `#/cluster/${encodeURIComponent(address).replaceAll("%3A", ":")}`;
+
 /** @returns {Route} */
 export function currentRoute() {
   const [, page = "", path = "", query] = /^#\/([^/?]*)([^?]*)\??(.*)/.exec(location.hash) ?? [];

@@ -123,10 +123,16 @@ export const truncation = (shown, total) =>
 
 const TOAST_MS = 6000;
 
-/** Confirms an action for a few seconds. @param {string} text */
-export function toast(text) {
+/**
+ * Confirms an action for a few seconds. With an offer, it stays until it is dismissed or replaced.
+ * @param {string} text
+ * @param {{ label: string, run: () => void }} [offer]
+ */
+export function toast(text, offer) {
   const element = h("div", { class: "toast", role: "status" }, text);
   document.querySelector(".toast")?.remove();
   document.body.append(element);
-  setTimeout(() => element.remove(), TOAST_MS);
+
+  if (offer) element.append(button(offer.label, offer.run), button(t("Dismiss"), () => element.remove()));
+  else setTimeout(() => element.remove(), TOAST_MS);
 }

@@ -20,4 +20,8 @@ export default {
   "Back": "返回",
   "Discard your changes?": "要放弃所做的修改吗？",
   "the znode {path} does not exist": "节点 {path} 不存在",
+  "Dismiss": "关闭提示",
+  "{days} d {hours} h": "{days} 天 {hours} 小时",
+  "{hours} h {minutes} min": "{hours} 小时 {minutes} 分",
+  "{minutes} min {seconds} s": "{minutes} 分 {seconds} 秒",
 };

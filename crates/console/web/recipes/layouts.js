@@ -12,6 +12,9 @@ const NAMES = Object.entries({
   Queue: /^(queue-(\|.*\||[01][0-9A-F]{8})?|qn-|entry-\d{3}-)-?\d{9,10}$/,
 });
 
+/** `rookeeper elect`, Curator's `LeaderSelector` and kazoo's `Election` have the znodes of a plain lock. */
+export const LOCK_OR_ELECTION = "LockOrElection";
+
 /** A ClickHouse replica works on its tasks in any order. */
 const REPLICATION_TASKS = /\/replicas\/[^/]+\/queue$/;
 
@@ -29,14 +32,11 @@ export function kindByNames(path, all, application) {
   const [kind, pattern] = NAMES.find(([, it]) => all.some((name) => it.test(name))) ?? [];
   if (!kind || !pattern || REPLICATION_TASKS.test(path)) return { names: all };
   const names = all.filter((name) => pattern.test(name));
-  return { kind: kind === "Lock" && isElectionPath(path) && !names.some(isReader) ? "Election" : kind, names };
+  return { kind: kind === "Lock" && !names.some(isReaderOrWriter) ? LOCK_OR_ELECTION : kind, names };
 }
 
-/** Curator's `LeaderSelector` and kazoo's `Election` are locks, so only the path tells. @param {string} path */
-function isElectionPath(path) {
-  const words = path.split(/[^A-Za-z]+|(?<=[a-z])(?=[A-Z])/).join(" ");
-  return /\b((leader)?elect(ion|or)?|leader(ship)?|master)s?\b/i.test(words) && !/\b(locks?|mutex)\b/i.test(words);
-}
+/** @param {string} name */
+const isReaderOrWriter = (name) => isReader(name) || /__WRIT__|(^|[-_])write-lock[-_]/.test(name);
 
 /** @param {string} name */
 export const isReader = (name) => /__READ__|__rlock__|(^|[-_])read-lock[-_]/.test(name);

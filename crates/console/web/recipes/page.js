@@ -17,7 +17,7 @@ import {
   textInput,
   truncation,
 } from "../lib/widgets.js";
-import { inNaturalOrder, kindByNames } from "./layouts.js";
+import { LOCK_OR_ELECTION, inNaturalOrder, kindByNames } from "./layouts.js";
 import { mayBeMember, readRecipe } from "./recognize.js";
 import { recipeCard } from "./view.js";
 
@@ -146,6 +146,12 @@ function showRecipes(output, walk, wanted, signal) {
   scan();
 }
 
+/** @param {string} kind @param {string} wanted A choice of the filter. */
+function isOfKind(kind, wanted) {
+  if (kind === LOCK_OR_ELECTION) return wanted === "Lock" || wanted === "Election";
+  return kind === "Dubbo" ? wanted === "Member" : wanted === kind;
+}
+
 /**
  * Adds the znode or its parent to the candidates. Returns whether its children need a visit.
  * @param {Set<string>} candidates
@@ -155,7 +161,7 @@ function showRecipes(output, walk, wanted, signal) {
  */
 function collect(candidates, wanted, path, entry) {
   const { kind, names } = kindByNames(path, entry.names ?? [], entry.application);
-  if (kind && (!wanted || wanted === (kind === "Dubbo" ? "Member" : kind))) candidates.add(path);
+  if (kind && (!wanted || isOfKind(kind, wanted))) candidates.add(path);
   const isWaiter = kindByNames(parentOf(path), [nameOf(path)]).kind !== undefined;
   if (!isWaiter && mayBeMember(path, entry) && (!wanted || wanted === "Member")) candidates.add(parentOf(path));
   // Children that take no part can hold recipes of their own.

@@ -2,7 +2,7 @@
 
 import { NO_OWNER, call } from "../lib/api.js";
 import { join, nameOf, parentOf } from "../lib/paths.js";
-import { candidateOf, inNaturalOrder, inTurn, isReader, kindByNames, mayBeGroup } from "./layouts.js";
+import { LOCK_OR_ELECTION, candidateOf, inNaturalOrder, inTurn, isReader, kindByNames, mayBeGroup } from "./layouts.js";
 import { parseDubbo, parseInstance } from "./services.js";
 
 /** @import { Entry } from "../lib/api.js" */
@@ -40,7 +40,7 @@ export async function readRecipe(path, signal) {
   const kind = named ?? kindByContent(children);
   if (!kind || children.length === 0) return undefined;
   // A waiter's znode must end with its session.
-  const hasWaiters = ["Lock", "Election", "Semaphore"].includes(kind);
+  const hasWaiters = ["Lock", "Election", LOCK_OR_ELECTION, "Semaphore"].includes(kind);
   if (hasWaiters && children.every((it) => it.stat?.ephemeralOwner === NO_OWNER)) return undefined;
   const readers = children.findIndex((it) => !isReader(nameOf(it.path)));
   let holders = readers < 0 ? children.length : Math.max(1, readers);
@@ -81,6 +81,7 @@ function describe(kind, isFirst, name, text) {
   const roles = {
     Lock: ["holder", "waiting"],
     Election: ["leader", "candidate"],
+    [LOCK_OR_ELECTION]: ["holderOrLeader", "waiting"],
     Semaphore: ["lease", "waiting"],
     Queue: ["head", "queued"],
   };

@@ -6,11 +6,13 @@ import { dateTime, number, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { nameOf } from "../lib/paths.js";
 import { badge, card, sessionLink, table, truncation, znodeLink } from "../lib/widgets.js";
+import { LOCK_OR_ELECTION } from "./layouts.js";
 
 /** @type {Record<string, string>} */
 const TITLES = {
   Lock: t("Lock"),
   Election: t("Election"),
+  [LOCK_OR_ELECTION]: t("Lock or election"),
   Semaphore: t("Semaphore"),
   Queue: t("Queue"),
   Group: t("Group"),
@@ -21,6 +23,7 @@ const TITLES = {
 /** Any other status of a service instance is the application's text, and stays as it is. */
 const ROLES = new Map([
   ["holder", t("holder")],
+  ["holderOrLeader", t("holder or leader")],
   ["waiting", t("waiting")],
   ["leader", t("leader")],
   ["candidate", t("candidate")],
@@ -35,6 +38,7 @@ const ROLES = new Map([
 
 const TONES = new Map([
   ["holder", "accent"],
+  ["holderOrLeader", "accent"],
   ["leader", "accent"],
   ["head", "accent"],
   ["lease", "accent"],

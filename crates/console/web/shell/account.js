@@ -9,15 +9,21 @@ import { facts, field, select, textInput } from "../lib/widgets.js";
 
 /** Signs in, or shows who is signed in. @param {() => void} onChange */
 export function openAccount(onChange) {
-  const title = ensembleName ? t("Sign in to {name}", { name: ensembleName }) : t("Sign in");
-  const dialog = new Dialog(currentUser() ? t("Your session") : title);
-  /** @param {Parameters<typeof openSession>[0]} [credentials] */
-  async function replaceSession(credentials) {
-    await openSession(credentials);
-    dialog.close();
-    onChange();
-  }
-  if (currentUser()) return dialog.load(() => describeSession(() => replaceSession()));
+  if (!currentUser()) return signIn(onChange);
+  const dialog = new Dialog(t("Your session"));
+  dialog.load(() => describeSession(() => replaceSession(dialog, onChange)));
+}
+
+/** @param {Dialog} dialog @param {() => void} onChange @param {Parameters<typeof openSession>[0]} [credentials] */
+async function replaceSession(dialog, onChange, credentials) {
+  await openSession(credentials);
+  dialog.close();
+  onChange();
+}
+
+/** Asks for credentials, also if the tab has others. @param {() => void} onChange */
+export function signIn(onChange) {
+  const dialog = new Dialog(ensembleName ? t("Sign in to {name}", { name: ensembleName }) : t("Sign in"));
   const scheme = select({ digest: "digest", sasl: "SASL (DIGEST-MD5)" });
   const user = textInput("", { required: true, autofocus: true, autocomplete: "username" });
   // Browsers keep passwords by origin, and would fill in that of another ensemble.
@@ -32,7 +38,7 @@ export function openAccount(onChange) {
       h("p", { class: "hint" }, t("Signing in deletes the ephemeral znodes of this session.")),
     ],
     action: t("Sign in"),
-    run: () => replaceSession({ scheme: scheme.value, user: user.value, password: password.value }),
+    run: () => replaceSession(dialog, onChange, { scheme: scheme.value, user: user.value, password: password.value }),
   });
 }
 

@@ -1,7 +1,6 @@
 // The top of every page: navigation, the ensemble's health, the user, and connection problems.
 
-import { monitor } from "../cluster/monitor.js";
-import { healthBadge } from "../cluster/page.js";
+import { monitor, stateBadge } from "../cluster/monitor.js";
 import { call, currentTab, currentUser, isKind } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { language, switchLanguage, t } from "../lib/i18n.js";
@@ -82,7 +81,7 @@ export function createHeader(pages, onSession) {
   }
 
   function showHealth() {
-    patch(health, session.isReadOnly && badge(t("read-only")), monitor.latest && healthBadge(monitor.latest));
+    patch(health, session.isReadOnly && badge(t("read-only")), monitor.latest && stateBadge(monitor.latest.health));
   }
 
   const refresh = poll(

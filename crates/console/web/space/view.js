@@ -1,12 +1,12 @@
 // Shows one directory of a scan: its sums, its warnings, and its children as a chart and a table.
 
 import { fill, h } from "../lib/dom.js";
-import { bytes, dateTime, number, visible } from "../lib/format.js";
+import { bytes, dateTime, number, percent, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { decodePath } from "../lib/paths.js";
 import { spaceUrl } from "../lib/routes.js";
 import { badge, button, card, emptyState, facts, notice, numeric, table } from "../lib/widgets.js";
-import { colorOf, icicle } from "./chart.js";
+import { colorOf, overview } from "./chart.js";
 import { divide, isWithin } from "./model.js";
 
 /** @import { LargeList, Metric, Part, Row, Scan } from "./model.js" */
@@ -75,8 +75,7 @@ function childTable(scan, directory, metric) {
   /** @param {number} count */
   function show(count) {
     const rows = divide(directory, children.slice(0, count)).map((part, rank) => {
-      const percent = (100 * part[metric]) / directory[metric];
-      const share = percent < 0.1 ? "<0.1%" : `${percent.toFixed(1)}%`;
+      const share = percent(part[metric] / directory[metric]);
       return [nameCell(scan, part, rank, metric), bytes(part.memory), number(part.znodes), share];
     });
     fill(element, table(headings, rows), count < children.length && button(t("Show more"), showAll));
@@ -109,7 +108,7 @@ export function directoryView(scan, row, metric) {
 
   const content =
     row.children > 0
-      ? h("div", { class: "breakdown" }, icicle(scan, row, metric), childTable(scan, row, metric))
+      ? h("div", { class: "breakdown" }, overview(scan, row, metric), childTable(scan, row, metric))
       : emptyState(row.unreadable > 0 ? t("Permission denied") : t("This znode has no children"));
 
   const lacksDetail = scan.root !== row.path && scan.childrenOf(row, metric).length < row.children;

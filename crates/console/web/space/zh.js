@@ -76,4 +76,14 @@ export default {
   "Stopped after deleting at least {znodes}. A new plan finds the rest.":
     "已停止，至少删除了 {znodes}。重新生成计划即可找到其余节点。",
   "Skipped as changed or protected: {count}.": "因已变更或无权删除而跳过 {count} 个。",
+  "Their children": "第二层",
+  "Third level": "第三层",
+  "The height of a box is its share of the memory. Select a box to open it.":
+    "方块的高度表示其内存占比。点击方块可进入该子树。",
+  "The height of a box is its share of the znodes. Select a box to open it.":
+    "方块的高度表示其节点数占比。点击方块可进入该子树。",
+  "Nearly all of it is the data of {path} itself.": "几乎全部是 {path} 自身的数据。",
+  "{share} is in {path}.": "{share} 位于 {path}。",
+  "{share} is in {path} and its children, of which the scan found none that stands out.":
+    "{share} 位于 {path} 及其子节点，扫描未发现其中有特别大的子节点。",
 };

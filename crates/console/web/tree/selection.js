@@ -6,7 +6,8 @@ import { t } from "../lib/i18n.js";
 import { ancestors, join, parentOf } from "../lib/paths.js";
 import { canWrite } from "../lib/session.js";
 import { button } from "../lib/widgets.js";
-import { deleteSubtree, exportSubtree } from "../znode/subtree.js";
+import { deleteSubtree } from "../znode/delete.js";
+import { exportSubtree } from "../znode/subtree.js";
 
 export class Selection {
   element = h("div", { class: "selection", hidden: true });

@@ -14,6 +14,9 @@ const CONTEXT_LINES = 3;
 const CONTEXT_CHARACTERS = 60;
 const SHOWN_LINES_MAX = 5000;
 
+/** In a unified diff: removed lines together with any lines that replace them, or else one line. */
+const SECTION = /(?:-[^\n]*\n?)+(?:\+[^\n]*\n?)*|[^\n]+/g;
+
 /** Splits lines into words, each with the punctuation after it. @param {string[]} lines @returns {string[]} */
 const words = (lines) => lines.join("\n").match(/\n|\w+[!-/:-@[-^`{-~ ]*|[^]/gu) ?? [];
 
@@ -109,9 +112,34 @@ function shorten(text) {
   return [characters.slice(0, CONTEXT_CHARACTERS).join(""), gap, characters.slice(-CONTEXT_CHARACTERS).join("")];
 }
 
-/** Shows a diff that the console's process has computed. @param {string} diff */
-export const unifiedDiffView = (diff) =>
-  h("div", { class: "diff", tabindex: 0 }, diff.split("\n").filter(Boolean).map(unifiedLine));
+/**
+ * Shows diffs that the console's process has computed by lines. One request finds the changed words of all.
+ * @param {(string | null | undefined)[]} diffs
+ */
+export async function unifiedDiffViews(diffs) {
+  const sections = diffs.map((diff) => (diff?.match(SECTION) ?? []).map((it) => it.split("\n").filter(Boolean)));
+  const blocks = sections.flat().filter(isReplacement).map(wordsOfSides);
+  const changes = await align(blocks);
+  const marked = blocks.map((block, index) => markChanges(block, changes[index] ?? [])).values();
+
+  /** @param {string[]} section @param {number} index */
+  function rowsOf(section, index) {
+    if (!isReplacement(section)) return section.map((line) => unifiedLine(line, index));
+    const [removed = [], added = []] = marked.next().value ?? [];
+    return [...removed.map((parts) => row("del", parts)), ...added.map((parts) => row("ins", parts))];
+  }
+
+  return sections.map((it) => it.length > 0 && h("div", { class: "diff", tabindex: 0 }, it.flatMap(rowsOf)));
+}
+
+/** @param {string[]} section */
+const isReplacement = (section) => section[0]?.[0] === "-" && section.at(-1)?.[0] === "+";
+
+/** @param {string[]} lines @returns {[string[], string[]]} */
+function wordsOfSides(lines) {
+  const side = (/** @type {string} */ sign) => words(lines.filter((it) => it[0] === sign).map((it) => it.slice(1)));
+  return [side("-"), side("+")];
+}
 
 /** @param {string} line @param {number} index */
 function unifiedLine(line, index) {

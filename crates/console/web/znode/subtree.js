@@ -1,4 +1,4 @@
-// The dialogs for subtrees: delete, copy, move, compare, export and import.
+// The dialogs for subtrees: copy, move, compare, export and import.
 
 import { call } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
@@ -6,7 +6,7 @@ import { h } from "../lib/dom.js";
 import { bytes, number, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { translateMessage } from "../lib/messages.js";
-import { decodePath, nameOf, normalize, parentOf } from "../lib/paths.js";
+import { decodePath, nameOf, normalize } from "../lib/paths.js";
 import { znodeUrl } from "../lib/routes.js";
 import {
   badge,
@@ -32,10 +32,10 @@ const LISTED_MAX = 500;
 /** @typedef {{ path: string, selected?: string[] }} Scope A subtree, or only the selected subtrees in it. */
 
 /** @param {Scope} scope */
-const requestFor = ({ path, selected }) => ({ path, selected: selected?.join("\n") });
+export const requestFor = ({ path, selected }) => ({ path, selected: selected?.join("\n") });
 
 /** @param {string[]} selected */
-function selectionList(selected) {
+export function selectionList(selected) {
   const items = selected.slice(0, LISTED_MAX).map((path) => h("li", { class: "mono" }, visible(decodePath(path))));
   return h("div", {}, h("ul", { class: "paths", tabindex: 0 }, items), truncation(items.length, selected.length));
 }
@@ -44,10 +44,10 @@ function selectionList(selected) {
 export const znodeCount = (count) => (count === 1 ? t("1 znode") : t("{count} znodes", { count: number(count) }));
 
 /** The values for a text with a number of znodes. @param {{ znodes: number }} counted */
-const amount = ({ znodes }) => ({ znodes: znodeCount(znodes) });
+export const amount = ({ znodes }) => ({ znodes: znodeCount(znodes) });
 
 /** @param {Extent} extent */
-const size = (extent) => ({ ...amount(extent), size: bytes(extent.bytes) });
+export const size = (extent) => ({ ...amount(extent), size: bytes(extent.bytes) });
 
 /** @param {number} skipped */
 const skippedText = (skipped) =>
@@ -61,34 +61,6 @@ function report(summary, { skipped, notices = [] }) {
 
 const ALL_COUNTERS = t("Keep every sequence counter, also of emptied parents");
 const PERSISTENT_ONLY = t("TTLs cannot be kept: TTL and container znodes become persistent.");
-
-/** @param {Scope} scope @param {() => void} onDone */
-export function deleteSubtree(scope, onDone) {
-  const { path, selected } = scope;
-  const dialog = new Dialog(
-    selected ? t("Delete the selected znodes") : t("Delete {path}", { path: visible(decodePath(path)) }),
-    selected && "wide",
-  );
-  dialog.nameEnsemble();
-  dialog.load(async () => {
-    const extent = await call("count", requestFor(scope));
-    async function run() {
-      toast(t("Deleted {znodes}.", amount(await call("delete", { ...requestFor(scope), znodes: extent.znodes }))));
-      dialog.close();
-      location.hash = znodeUrl(selected ? path : parentOf(path));
-      onDone();
-    }
-    const content = [
-      h("p", {}, t("This deletes {znodes} with {size} of data. It cannot be undone.", size(extent))),
-      extent.unreadable > 0 &&
-        notice(t("{znodes} cannot be listed, so the delete may stop partway.", amount({ znodes: extent.unreadable }))),
-      extent.ephemerals > 0 &&
-        notice(t("Ephemeral znodes that running clients own here: {count}.", { count: number(extent.ephemerals) })),
-      selected && selectionList(selected),
-    ];
-    return { content, action: t("Delete {znodes}", amount(extent)), isDangerous: true, run };
-  });
-}
 
 /** @param {string} path @param {boolean} isMove @param {() => void} onDone */
 export function copySubtree(path, isMove, onDone) {

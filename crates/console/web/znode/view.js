@@ -26,7 +26,8 @@ import { CHARSETS, UTF_8 } from "./charset.js";
 import { FORMATS, detect, fromBase64 } from "./codec.js";
 import { createZnode } from "./create.js";
 import { dataView, editData } from "./data.js";
-import { compareSubtree, copySubtree, deleteSubtree, download, exportSubtree, importSubtree } from "./subtree.js";
+import { deleteSubtree } from "./delete.js";
+import { compareSubtree, copySubtree, download, exportSubtree, importSubtree } from "./subtree.js";
 
 /** @import { Stat, Znode } from "../lib/api.js" */
 /** @import { Coding } from "./codec.js" */

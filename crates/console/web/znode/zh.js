@@ -109,10 +109,7 @@ export default {
   "Delete the selected znodes": "删除所选节点",
   "Delete {path}": "删除 {path}",
   "Deleted {znodes}.": "已删除 {znodes}。",
-  "This deletes {znodes} with {size} of data. It cannot be undone.":
-    "将删除 {znodes}，共 {size} 数据。此操作无法撤销。",
   "{znodes} cannot be listed, so the delete may stop partway.": "有 {znodes}无法列出子节点，删除可能中途停止。",
-  "Ephemeral znodes that running clients own here: {count}.": "其中有 {count} 个临时节点属于正在运行的客户端。",
   "Delete {znodes}": "删除 {znodes}",
   Move: "移动",
   Copy: "复制",
@@ -181,4 +178,13 @@ export default {
   "Data version": "数据版本",
   "Child version": "子节点版本",
   "ACL version": "ACL 版本",
+  "This deletes {znodes} with {size} of data.": "将删除 {znodes}，共 {size} 数据。",
+  "Ephemeral znodes that running clients own here: {count}. No undo restores them.":
+    "其中有 {count} 个临时节点属于正在运行的客户端，撤销无法恢复它们。",
+  "Checking whether this can be undone…": "正在检查此操作能否撤销…",
+  "You can undo this, for as long as the servers keep their history.": "只要服务器还保留着历史记录，就可以撤销此操作。",
+  "You cannot undo this in this session. The superuser can restore the znodes from History.":
+    "当前会话无法撤销此操作。超级用户可以在“历史”中恢复这些节点。",
+  "This console cannot undo it.": "此控制台无法撤销该操作。",
+  "It is not known whether this can be undone.": "无法确定此操作能否撤销。",
 };
