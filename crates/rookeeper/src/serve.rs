@@ -3,7 +3,7 @@
 mod source;
 mod summary;
 
-use std::io::{IsTerminal, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -140,7 +140,7 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
     }
 
     let is_at_terminal =
-        format == Format::Text && arguments.log_file.is_none() && std::io::stderr().is_terminal();
+        format == Format::Text && arguments.log_file.is_none() && summary::has_reader();
     let ready_file = arguments.ready_file.as_deref();
     let serve = |signals| serve(signals, config?, ready_file, form, is_at_terminal);
     let mut code = exit_code(signals.and_then(serve));
@@ -281,7 +281,7 @@ fn start(
 
     let console = web_console::start_in_server(config, &server);
 
-    // A script for Java passes operands, and may run in a container with a terminal.
+    // A script that was written for Java passes operands, and may have a terminal of its own.
     if !(is_at_terminal && form == Form::Plain) {
         tracing::info!("Server environment:zookeeper.version={version}");
         logging::ready_lines::log(config, address, server.admin_address());

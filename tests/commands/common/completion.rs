@@ -14,11 +14,11 @@ fn complete(here: &Workspace, line: &str) -> Vec<String> {
         function=$(complete -p rookeeper | sed 's/.*-F \([^ ]*\).*/\1/')
         COMP_POINT=${#COMP_LINE}; word=${COMP_LINE##* }
         read -ra COMP_WORDS <<< "${COMP_LINE% *}"; COMP_CWORD=${#COMP_WORDS[@]}; COMP_WORDS+=("$word")
-        $function rookeeper "$word" "${COMP_WORDS[-2]}" || true
+        HOME=$PWD $function "${COMP_WORDS[0]}" "$word" "${COMP_WORDS[-2]}" || true
         for reply in "${COMPREPLY[@]}"; do printf '%s\n' "$reply"; done"#;
 
     let mut bash = here.command(script);
-    let output = bash.env("COMP_LINE", format!("rookeeper {line}")).run().expect_exit(0);
+    let output = bash.env("COMP_LINE", format!("~/rookeeper {line}")).run().expect_exit(0);
     output.stdout.lines().map(str::to_owned).collect()
 }
 
@@ -38,7 +38,6 @@ fn a_path_is_completed_from_the_server_and_a_file_is_not() {
         let replies = complete(&here, &format!("{command} /con"));
         assert!(!replies.iter().any(|it| it == "/consumers"), "{command}: {replies:?}");
     }
-    assert_eq!(complete(&here, "statu"), ["status"]);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! What a server and an ensemble print when they start at a terminal.
 
+use std::process::Stdio;
+
 use anyhow::{Result, ensure};
 use harness::{Runner, ports};
 
@@ -24,6 +26,19 @@ fn a_server_without_a_file_ends_with_a_command_that_works() -> Result<()> {
         let example = terminal.send_and_expect("", "\n")?;
         Runner::rookeeper().args(example.split_whitespace()).run().expect_exit(0);
     }
+    Ok(())
+}
+
+#[test]
+fn a_script_at_a_terminal_still_gets_the_lines_of_java() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let mut command = Runner::rookeeper();
+    command.args(["server", "--port", &ports::free(1).to_string()]).current_dir(folder.path());
+
+    let mut terminal = Terminal::attach(|terminal| {
+        Ok(command.stdin(Stdio::null()).stdout(terminal()?).stderr(terminal()?).spawn()?)
+    })?;
+    terminal.send_and_expect("", "binding to port")?;
     Ok(())
 }
 

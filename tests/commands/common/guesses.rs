@@ -19,8 +19,12 @@ const HINTS: &[(&str, i32, &str)] = &[
     ("transfer-leader", 2, "`rookeeper cluster transfer-leader`"),
     ("GET /x", 2, "`rookeeper get` in lowercase"),
     ("craete /x", 2, "did you mean `rookeeper create`?"),
+    ("ann:hunter2", 2, "`rookeeper --help` lists"),
     ("frobnicate", 2, "`rookeeper --help` lists"),
     ("queue push /x hunter2", 2, "the commands of `rookeeper queue` are: put, take"),
+    ("member add 4", 2, "`rookeeper cluster --help`"),
+    ("quota /x", 2, "`rookeeper shell setquota"),
+    ("limits conf/zoo.cfg", 2, "write --config"),
     ("limits list", 2, "`rookeeper limits` alone"),
 
     // Their options.
@@ -36,6 +40,11 @@ const HINTS: &[(&str, i32, &str)] = &[
     ("get /x --endpoints=$CLOSED", 2, "`--server HOST:PORT`"),
     ("get /x --user=ann:hunter2", 2, "`--auth digest:USER:PASSWORD`"),
     ("status -o json", 2, "write --json"),
+    ("ls / -w json", 2, "write --json"),
+    ("ls / --port 1", 2, "Usage: rookeeper ls [OPTIONS]"),
+    ("history /x -p", 2, "write --diff"),
+    ("limits --server $CLOSED", 2, "`--config zoo.cfg`"),
+    ("create /x --acl world:anyone:read", 2, "r for read"),
     ("barrier set /x --json", 2, "has no JSON"),
     ("set /x -y", 2, "put `--` before a value"),
     ("console --port 1", 2, "`--listen 127.0.0.1:PORT`"),
@@ -49,6 +58,12 @@ const HINTS: &[(&str, i32, &str)] = &[
     ("get /x --auth digest:ann hunter2", 2, "as one word"),
     ("status $CLOSED", 2, "`--server HOST:PORT`"),
     ("status conf/zoo.cfg", 2, "write --config"),
+    ("undo /x 10m", 2, "write --to"),
+    ("watch /x -- echo hunter2", 2, "runs no command"),
+    ("restore a.tar data", 2, "write --data-dir"),
+    ("certs localhost", 2, "write --member"),
+    ("import /x a.json", 2, "the order is `rookeeper import FILE TARGET`"),
+    ("count get /x", 2, "the order is `rookeeper count PATH DIFFERENCE`"),
     ("ls /x /y", 2, "takes one path"),
     ("ensemble 5", 2, "`--servers N`"),
 
@@ -71,6 +86,8 @@ const HINTS: &[(&str, i32, &str)] = &[
     ("server -p ${CLOSED#*:}", 2, "write --port in place of -p"),
     ("server start", 2, "a command of zkServer.sh"),
     ("server --port 1 zoo.cfg", 2, "set clientPort"),
+    ("server --port 1 data", 2, "`rookeeper server PORT DATADIR`"),
+    ("server --data-dir data", 2, "`rookeeper server PORT DATADIR`"),
     ("server --port 1 --temporary", 2, "takes no --port"),
     ("server --config a.cfg b.cfg", 2, "takes the place of the operands"),
     ("server -Da=b --config none.cfg", 2, "none.cfg: cannot be read"),
@@ -105,6 +122,8 @@ fn a_refusal_of_the_server_says_what_to_type() {
         assert!(output.stderr.contains("--auth digest:USER:PASSWORD"), "{}", output.stderr);
         assert!(!output.stderr.contains("hunter2"), "{}", output.stderr);
     }
+    here.expect("rookeeper shell -e <<< $'addauth ann hunter2\\nls /'", 1, "`addauth digest USER:");
+    here.expect("rookeeper shell cat /", 127, "Did you mean `get`?");
     here.expect("rookeeper create /zookeeper x", 1, "`rookeeper set` changes its data");
     here.expect("rookeeper ls '/zoo*'", 1, "`rookeeper find PATH PATTERN`");
 }
@@ -152,6 +171,7 @@ fn each_time_option_takes_a_unit() {
         ("member join /group --heartbeat 500ms -- true", 0),
         ("sessions --config zoo.cfg --interval 100ms", 0),
         ("status --timeout 30s", 0),
+        ("certs --client app --days 30d", 0),
         ("bench load --seconds 50ms --warm-up 0s --keys 10 -c 1", 0),
     ] {
         here.run(&format!("rookeeper {command}"), exit_code);

@@ -1,7 +1,7 @@
 //! Runs a command on a pseudoterminal.
 
 use std::fs::{File, OpenOptions};
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::process::Child;
@@ -28,17 +28,27 @@ pub struct Terminal {
 impl Terminal {
     /// Starts `rookeeper` in `home`.
     pub fn run(arguments: &[&str], home: &Path) -> Result<Terminal> {
+        let mut command = Runner::rookeeper();
+        command.args(arguments).current_dir(home);
+        command.env("TERM", "xterm").env("HOME", home);
+        command.env("EDITOR", format!("sh {}", home.join("editor").display()));
+
+        Terminal::attach(|terminal| {
+            Ok(command.stdin(terminal()?).stdout(terminal()?).stderr(terminal()?).spawn()?)
+        })
+    }
+
+    /// Starts a process with `spawn`, which can open the terminal for any of its streams.
+    pub fn attach(
+        spawn: impl FnOnce(&dyn Fn() -> io::Result<File>) -> Result<Child>,
+    ) -> Result<Terminal> {
         let controller = openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?;
         grantpt(&controller)?;
         unlockpt(&controller)?;
         let name = ptsname(&controller, Vec::new())?;
         let path = std::ffi::OsStr::from_bytes(name.as_bytes());
-        let terminal = || OpenOptions::new().read(true).write(true).open(path);
-        let mut command = Runner::rookeeper();
-        command.args(arguments).current_dir(home);
-        command.env("TERM", "xterm").env("HOME", home);
-        command.env("EDITOR", format!("sh {}", home.join("editor").display()));
-        let process = command.stdin(terminal()?).stdout(terminal()?).stderr(terminal()?).spawn()?;
+        let process = spawn(&|| OpenOptions::new().read(true).write(true).open(path))?;
+
         let keyboard = File::from(controller);
         let mut output = keyboard.try_clone()?;
         let (shown, screen) = mpsc::channel();

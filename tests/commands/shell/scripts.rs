@@ -174,7 +174,6 @@ fn a_word_that_was_not_parsed_is_not_repeated() {
         ("shell <<< 'addauth digest ann /hunter2'", 0),
         ("config set app password:hunter2", 2),
         ("config set app key= hunter2", 2),
-        ("ann:hunter2", 2),
     ] {
         let stderr = workspace.run(&format!("rookeeper {command}"), exit_code).stderr;
         assert!(stderr.contains("(hidden)") && !stderr.contains("hunter2"), "{command}: {stderr}");

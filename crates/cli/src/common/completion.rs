@@ -16,8 +16,8 @@ use super::session::with_session;
 /// Wraps the function that clap generates. `read` splits the lines without expanding them.
 pub const BASH_FUNCTION: &str = r#"
 _rookeeper_with_znodes() {
-    local paths
-    if paths=$("$1" complete-path -- "${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null </dev/null); then
+    local program=${1/#\~/$HOME} paths
+    if paths=$("$program" complete-path -- "${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null); then
         compopt -o nospace +o default +o bashdefault 2>/dev/null || true
         IFS=$'\n' read -r -d '' -a COMPREPLY <<< "$paths" || true
     else

@@ -50,8 +50,13 @@ pub struct Arguments {
     client: Vec<String>,
 
     /// Days for which the new member and client certificates are valid.
-    #[arg(long, default_value_t = 730, value_parser = clap::value_parser!(u64).range(1..=3650))]
+    #[arg(long, default_value_t = 730, value_parser = parse_days)]
     days: u64,
+}
+
+fn parse_days(text: &str) -> Result<u64, &'static str> {
+    let days = text.strip_suffix('d').unwrap_or(text).parse().ok();
+    days.filter(|days| (1..=3650).contains(days)).ok_or("expected days from 1 to 3650")
 }
 
 fn parse_hosts(text: &str) -> Result<String, String> {

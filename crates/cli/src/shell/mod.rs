@@ -41,6 +41,9 @@ pub use self::invocation::{Invocation, translate_shell_arguments};
 /// How long the first prompt waits for a server.
 const FIRST_PROMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
+const REJECTED_ADDAUTH: &str = "the server rejected the credentials; \
+    a password needs the scheme digest, as in `addauth digest USER:PASSWORD`";
+
 /// The exit code after Ctrl-C.
 const INTERRUPTED: u8 = 130;
 
@@ -296,7 +299,9 @@ impl Shell {
             return Some(trouble);
         }
         if client.status().state == State::AuthFailed {
-            return Some(REJECTED_CREDENTIALS.to_owned());
+            let text =
+                if self.credentials.is_empty() { REJECTED_CREDENTIALS } else { REJECTED_ADDAUTH };
+            return Some(text.to_owned());
         }
 
         match self.wait(client.check_chroot()) {

@@ -25,8 +25,11 @@ pub(super) enum Form {
 
 impl Source {
     pub(super) fn read(&self) -> Result<(ServerConfig, Form), ConfigError> {
+        let usage = |text: &str| ConfigError::Usage(text.to_owned());
+        self.check_guesses().map_err(usage)?;
+
         let mut line = read_command_line(&self.words)?;
-        self.check(&line).map_err(|text| ConfigError::Usage(text.to_owned()))?;
+        self.check_conflicts(&line).map_err(usage)?;
         line.operands.extend(self.file.clone());
 
         if let Some(dir) = &self.temporary_dir {
@@ -35,7 +38,7 @@ impl Source {
 
         let config = match self.port.as_deref().map(str::parse) {
             Some(Ok(port)) => read_default_config(port, &line)?,
-            Some(Err(_)) => return Err(ConfigError::Usage("--port takes 0 to 65535".to_owned())),
+            Some(Err(_)) => return Err(usage("--port takes 0 to 65535")),
             None => read_config(&line)?,
         };
         let form = match line.operands.len() {
@@ -46,20 +49,32 @@ impl Source {
         Ok((with_heap_warning(config, &line), form))
     }
 
-    /// Rejects the arguments that would have no effect.
-    fn check(&self, line: &CommandLine) -> Result<(), &'static str> {
+    /// Says what to type in place of the options that other servers have.
+    fn check_guesses(&self) -> Result<(), &'static str> {
         // A JVM takes `-p` for its module path, so the server would start on another port.
         let is_port = |pair: &[String]| pair[0] == "-p" && pair[1].parse::<u16>().is_ok();
         if self.words.windows(2).any(is_port) {
             return Err("write --port in place of -p");
         }
 
+        let mut names = self.words.iter().filter_map(|word| word.split('=').next());
+        match names.any(|name| ["--data-dir", "--dataDir", "--dir"].contains(&name)) {
+            true => Err("a data directory is an operand: `rookeeper server PORT DATADIR`"),
+            false => Ok(()),
+        }
+    }
+
+    /// Rejects the arguments that would have no effect.
+    fn check_conflicts(&self, line: &CommandLine) -> Result<(), &'static str> {
         let has_operands = !line.operands.is_empty();
         if self.file.is_some() && has_operands {
             return Err("--config takes the place of the operands");
         }
         if self.port.is_some() && (has_operands || self.file.is_some()) {
-            return Err("--port is for a server without operands; in a zoo.cfg, set clientPort");
+            return Err(
+                "--port is for a server without operands; write `rookeeper server PORT DATADIR`, \
+                 or set clientPort in a zoo.cfg",
+            );
         }
         if self.port.is_some() && self.temporary_dir.is_some() {
             return Err("--temporary chooses a free port, and takes no --port");

@@ -1,5 +1,6 @@
 //! The last lines of a start at a terminal.
 
+use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -7,6 +8,14 @@ use command::{Suggestion, eprint_line};
 use config::USUAL_PORT;
 
 use crate::logging;
+
+/// True if a user seems to have typed the command. A script redirects one of the streams, and a
+/// test container that has a terminal runs the server as its first process.
+pub(super) fn has_reader() -> bool {
+    let has_terminal =
+        io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal();
+    has_terminal && std::process::id() != 1
+}
 
 /// Tells a user where the server is, and what to type next.
 pub(super) fn print(client: SocketAddr, console: Option<SocketAddr>, data_dir: &Path) {

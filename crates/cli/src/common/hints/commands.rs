@@ -25,10 +25,12 @@ const SYNONYMS: &[(&str, &str, &str)] = &[
     ("", "members nodes reconfig", "`rookeeper cluster list` lists the members of the ensemble, and `rookeeper cluster --help` their changes"),
     ("", "log blame", "`rookeeper history PATH` shows who changed a znode"),
     ("", "revert reset", "`rookeeper undo PATH --to MOMENT` brings a subtree back"),
+    ("", "quota quotas", "`rookeeper shell setquota -N COUNT PATH` limits a subtree, and `rookeeper shell listquota PATH` shows its usage"),
     ("", "ui web dashboard", "`rookeeper console` serves the web console"),
     ("cluster", "status health", "`rookeeper status` shows the members and their health"),
     ("config", "list ls", "`rookeeper ls /config` lists the applications, and `rookeeper config get APPLICATION` the settings of one"),
     ("limits", "list ls show get", "`rookeeper limits` alone lists the rules"),
+    ("member", "add remove promote update", "`rookeeper cluster --help` lists the changes to the members of the ensemble"),
     ("queue", "list ls size", "`rookeeper ls PATH` lists the items"),
     ("sessions", "list ls show", "`rookeeper sessions` alone lists the sessions"),
 ];
@@ -39,6 +41,10 @@ pub(super) fn hint(place: &Place<'_>, typed: &str, shell_usages: &[String]) -> S
     let is_synonym = |row: &&(&str, &str, &str)| row.0 == place.name && is_one_of(&typed, row.1);
     if let Some((_, _, hint)) = SYNONYMS.iter().find(is_synonym) {
         return (*hint).to_owned();
+    }
+
+    if typed.ends_with(".cfg") && place.find_option("config").is_some() {
+        return "write --config before the zoo.cfg".to_owned();
     }
 
     let visible = place.command.get_subcommands().filter(|it| !it.is_hide_set());

@@ -14,6 +14,7 @@ pub mod values;
 
 use std::ffi::OsString;
 
+use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
 
@@ -48,6 +49,10 @@ impl<'a> Place<'a> {
     fn find_option(&self, long: &str) -> Option<&'a Arg> {
         self.command.get_arguments().find(|it| it.get_long() == Some(long))
     }
+
+    fn render_usage(&self) -> StyledStr {
+        self.command.clone().bin_name(format!("rookeeper {}", self.name)).render_usage()
+    }
 }
 
 /// True if `word` is one of the `words`, which are separated by spaces.
@@ -73,6 +78,10 @@ pub fn add(
     let tips = match error.kind() {
         ErrorKind::InvalidSubcommand => {
             let place = place_before(words.iter().position(|word| *word == rejected));
+            // A word that is no plain name may be a secret.
+            if !rejected.chars().all(|it| it.is_ascii_alphabetic() || it == '-') {
+                error.remove(ContextKind::InvalidSubcommand);
+            }
             Some(vec![commands::hint(&place, &rejected, shell_usages)])
         }
         ErrorKind::UnknownArgument if rejected.starts_with('-') => {
@@ -80,7 +89,7 @@ pub fn add(
             let has_similar = error.get(ContextKind::SuggestedArg).is_some();
             options::hint(&place, &rejected, &words)
                 .map(|tip| vec![tip])
-                .or_else(|| (!has_similar).then(|| Vec::from_iter(options::hint_for_value(&place))))
+                .or_else(|| (!has_similar).then(|| Vec::from_iter(options::hint_for_dash(&place))))
         }
         ErrorKind::UnknownArgument => {
             let position = words.iter().rposition(|word| *word == rejected);
@@ -94,15 +103,19 @@ pub fn add(
             let row = FOR_MISSING_ARGUMENT.iter().find(|(command, _)| *command == name);
             row.map(|(_, tip)| vec![(*tip).to_owned()])
         }
-        ErrorKind::ValueValidation if rejected.ends_with("<IP:PORT>") => {
-            Some(vec!["write an address and a port, such as 127.0.0.1:9000".to_owned()])
+        ErrorKind::ValueValidation => {
+            hint_for_value(&place_before(None), &rejected).map(|it| vec![it])
         }
         _ => None,
     };
 
     if let Some(tips) = tips {
         error.remove(ContextKind::SuggestedSubcommand);
-        error.remove(ContextKind::SuggestedArg);
+        // Clap's usage has the option that it would have suggested.
+        if error.remove(ContextKind::SuggestedArg).is_some() {
+            let usage = place_before(None).render_usage();
+            error.insert(ContextKind::Usage, ContextValue::StyledStr(usage));
+        }
         error.remove(ContextKind::Suggested);
         if !tips.is_empty() {
             let tips = tips.into_iter().map(Into::into).collect();
@@ -110,4 +123,21 @@ pub fn add(
         }
     }
     error
+}
+
+/// Returns the hint for an invalid value of `argument`, which is written as in the usage.
+fn hint_for_value(place: &Place<'_>, argument: &str) -> Option<String> {
+    if argument.ends_with("<IP:PORT>") {
+        return Some("write an address and a port, such as 127.0.0.1:9000".to_owned());
+    }
+    if argument.ends_with("<ACL>") {
+        let letters = "c for create, d for delete, r for read, w for write and a for admin";
+        return Some(format!("the permissions are {letters}, as in world:anyone:r"));
+    }
+
+    // The operands may be swapped.
+    let operands = place.command.get_positionals().filter(|it| !it.is_last_set());
+    let names = Vec::from_iter(operands.filter_map(|it| Some(it.get_value_names()?[0].as_str())));
+    (is_one_of(argument, "<PATH> <TARGET>") && names.len() > 1)
+        .then(|| format!("the order is `rookeeper {} {}`", place.name, names.join(" ")))
 }

@@ -35,6 +35,8 @@ fn hint(place: &Place<'_>, words: &[String], position: usize) -> Option<String> 
     }
 
     let is_number = word.parse::<u32>().is_ok();
+    let has_port = word.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let may_be_server = has_port || is_one_of(name, "status sessions top console");
     let quote = "quote a value that has spaces, as in 'two words'";
     Some(match name.as_str() {
         "create" if word.matches(':').count() >= 2 => "write --acl before an ACL".to_owned(),
@@ -42,14 +44,19 @@ fn hint(place: &Place<'_>, words: &[String], position: usize) -> Option<String> 
         "create" | "set" | "job assign" => quote.to_owned(),
         "delete" if is_number => "write --version before a version".to_owned(),
         "ensemble" if is_number => "write `--servers N`".to_owned(),
-        "limits" => "write --config before the zoo.cfg".to_owned(),
+        "undo" if !word.starts_with('/') => "write --to before the moment".to_owned(),
+        "restore" if !word.ends_with(".cfg") => "write --data-dir before the directory".to_owned(),
+        "certs" => "write --member before a server's host, or --client before a name".to_owned(),
+        "watch" if before.iter().any(|word| word == "--") => {
+            "watch runs no command; pipe its lines into a `while read` loop".to_owned()
+        }
         _ if word.ends_with(".cfg") && place.find_option("config").is_some() => {
             "write --config before the zoo.cfg".to_owned()
         }
         _ if word.starts_with('/') && is_one_of(name, "get ls stat delete watch tree du") => {
             format!("`rookeeper {name}` takes one path; run it once for each")
         }
-        _ if !word.starts_with('/') && place.find_option("server").is_some() => {
+        _ if may_be_server && place.find_option("server").is_some() => {
             "if it names a server, write `--server HOST:PORT`".to_owned()
         }
         _ => return None,

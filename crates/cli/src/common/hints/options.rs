@@ -23,6 +23,10 @@ const OF_RELATIVES: &[(&str, &str, &str)] = &[
     ("du", "-s --summarize --max-depth -L", "--depth sets the levels, and the last row is the total"),
     ("tree", "-d --depth --level", "-L sets the levels"),
     ("find undo", "--dry-run -n", "leave it out: without --yes, this command only prints what it would do"),
+    ("history", "-p --patch", "write --diff"),
+    ("lock", "-w -n --nonblock", "write `--wait SECONDS`; with 0, the command tries once"),
+    ("sessions du", "-n", "write `--limit ROWS`"),
+    ("limits", "--server", "limits are set on each member's machine, with `--config zoo.cfg`"),
     ("console", "-p --port", "write `--listen 127.0.0.1:PORT` for the console's port, or `--server HOST:PORT` for the ensemble's"),
     ("ensemble", "-n --size --nodes --members", "write `--servers N`"),
     ("ensemble", "-p", "write --port"),
@@ -31,12 +35,11 @@ const OF_RELATIVES: &[(&str, &str, &str)] = &[
 /// One of our options, its names in other tools, and the hint in each command that has it.
 #[rustfmt::skip]
 const SYNONYMS: &[(&str, &str, &str)] = &[
-    ("server", "--host --hosts -H --port -p --address --endpoint --endpoints --zookeeper --zk -z --connect --bootstrap-server", "write `--server HOST:PORT`"),
+    ("server", "--host --hosts -H --port --address --endpoint --endpoints --zookeeper --zk -z --connect --bootstrap-server", "write `--server HOST:PORT`"),
     ("auth", "--user --username -u --password --digest", "write `--auth digest:USER:PASSWORD`"),
     ("json", "-o --output --format --write-out -j", "write --json"),
     ("trust-store", "--cacert --ca-file", "write --trust-store"),
     ("key-store", "--cert --key", "write --key-store, with one file that has the key and the certificate"),
-    ("wait", "-w -n --nonblock", "write `--wait SECONDS`; with 0, the command tries once"),
 ];
 
 /// The operands that take any text, which may begin with a dash.
@@ -58,6 +61,12 @@ pub(super) fn hint(place: &Place<'_>, typed: &str, words: &[String]) -> Option<S
         return Some(format!("write --{long} after the command"));
     }
 
+    if words.windows(2).any(|pair| pair[0] == typed && pair[1] == "json")
+        && place.find_option("json").is_some()
+    {
+        return Some("write --json".to_owned());
+    }
+
     let mut rows = OF_RELATIVES
         .iter()
         .filter(|row| is_one_of(&place.name, row.0))
@@ -68,7 +77,7 @@ pub(super) fn hint(place: &Place<'_>, typed: &str, words: &[String]) -> Option<S
 }
 
 /// Returns the hint for a word that looks like an option, if it may be meant as a value.
-pub(super) fn hint_for_value(place: &Place<'_>) -> Option<String> {
+pub(super) fn hint_for_dash(place: &Place<'_>) -> Option<String> {
     let mut names = place.command.get_positionals().filter_map(|it| it.get_value_names()?.first());
     names
         .any(|name| is_one_of(name, FREE_TEXT))

@@ -9,6 +9,15 @@ use crate::shell::Shell;
 /// How similar a command's name must be to a mistyped one, as Jaro similarity.
 const SIMILARITY_MIN: f64 = 0.75;
 
+/// What the file utilities and etcdctl call a command, and its name here.
+const SYNONYMS: [(&[&str], &str); 5] = [
+    (&["cat"], "get"),
+    (&["put"], "set"),
+    (&["mkdir", "touch"], "create"),
+    (&["rm", "rmdir", "del", "remove"], "delete"),
+    (&["list", "dir", "cd"], "ls"),
+];
+
 /// The name, summary and example of each command.
 #[rustfmt::skip]
 const TOPICS: &[(&str, &str, &str)] = &[
@@ -87,6 +96,9 @@ pub(super) fn describe(command: &Command) {
 pub(super) fn hint(unknown: &str) -> String {
     if let Some((_, note)) = old_syntax::find_replacement(unknown) {
         return format!("\n{note}");
+    }
+    if let Some((_, name)) = SYNONYMS.iter().find(|(words, _)| words.contains(&unknown)) {
+        return format!("\nDid you mean `{name}`?");
     }
     if unknown.contains(char::is_whitespace) {
         return format!(
