@@ -61,7 +61,7 @@ impl OwnIdentity {
             ids if ids.iter().any(|id| id.scheme() == "local") => {
                 acl.is_empty().then(|| Acl::world(0))
             }
-            [address] if address.scheme() == "ip" && is_public => {
+            [address] if is_address(address) && is_public => {
                 Some(Acl { perms: perms | Perms::ADMIN, id: address.clone() })
             }
             ids => {
@@ -81,6 +81,11 @@ impl OwnIdentity {
         self.random_login.call_once(|| self.client.authenticate("digest", credentials.as_bytes()));
         Ok(())
     }
+}
+
+/// A console's sessions have an identity of the scheme `ip` that no ACL can name.
+fn is_address(id: &Id<'_>) -> bool {
+    id.scheme() == "ip" && id.name().parse::<std::net::IpAddr>().is_ok()
 }
 
 pub(crate) fn notice(path: &str) -> String {

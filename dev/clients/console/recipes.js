@@ -33,6 +33,7 @@ const LAYOUTS = [
   ["outer/inner", true, [`lock-${number(1)}`], /^Lock/],
   ["electronics/stock", true, [`b-lock-${number(1)}`, `a-lock-${number(2)}`], /^Lock.*leaderb-.*waitinga-/],
   ["scheduler/latch", true, [`a-latch-${number(1)}`], /^Election.*leadera-/],
+  ["mixed", true, [`a-lock-${number(1)}`, `b-latch-${number(2)}`], /do not wait for each other/],
   ["writers", true, [`a-__WRIT__${number(1)}`], /^Lock \/.*holdera-/],
   ["jobs", false, [`queue-|z|${number(1)}`, `queue-|a|${number(2)}`], /^Queue.*headqueue-\|z/],
   ["urgent", false, [`queue-10000000A${number(1)}`, `queue-100000002${number(2)}`], /headqueue-100000002/],

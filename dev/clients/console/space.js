@@ -30,7 +30,7 @@ const scenarios = {
     await tab.see(".notice", /\/app\/wide has a child list of .* close to/);
     await tab.see(".notice", /hidden by ACLs: 1\..*\/secret/);
     await tab.see("td a", MARKUP);
-    await tab.see("figure", /^ChildrenTheir children.*app[\d.]+% · .*share of the memory/);
+    await tab.see("figure", /^First levelSecond level.*app[\d.]+% · .*share of the memory/);
     await tab.checkAccessibility();
 
     await tab.enter("By count");

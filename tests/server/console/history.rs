@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
-use harness::{Kind, Server, Settings, ours, ports};
+use harness::{Kind, Server, Settings, Workspace, ours, ports};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
@@ -124,6 +124,30 @@ fn the_undo_of_a_deletion_restores_only_what_the_tab_has_deleted() -> Result<()>
 
     undo["deletedBy"] = "nobody".into();
     ensure!(tab.outcome("undo", &undo)? == "Invalid");
+    Ok(())
+}
+
+#[test]
+fn an_anonymous_tab_restores_a_parent_whose_acl_forbids_new_children() -> Result<()> {
+    let here = Workspace::without_server();
+    let (port, console) = (ports::free(1), ports::free(1));
+    let flag = format!("-Dzookeeper.rookeeper.consolePort={console}");
+    let mut server =
+        here.command(&format!("exec rookeeper server {flag} --port {port}")).start()?;
+    server.wait_for_line("console is at")?;
+
+    let run = |script: &str| here.stdout(&format!("ROOKEEPER_SERVER=127.0.0.1:{port}; {script}"));
+    run("rookeeper create -p /app/a/b v; rookeeper shell setAcl /app/a world:anyone:rd");
+
+    let tab = new_tab(SocketAddr::from(([127, 0, 0, 1], console))).open()?;
+    let deleted = tab.call("delete", &json!({"path": "/app", "znodes": 3}))?;
+    let mut undo = json!({"path": "/app", "to": deleted["before"], "missingOnly": true});
+    undo["fingerprint"] = tab.call("undo", &undo)?["fingerprint"].take();
+    let applied = tab.call("undo", &undo)?;
+
+    ensure!(applied["isApplied"] == true, "{applied}");
+    ensure!(run("rookeeper get /app/a/b") == "v");
+    ensure!(run("rookeeper shell getAcl /app/a").ends_with("'world,'anyone\n: dr\n"));
     Ok(())
 }
 

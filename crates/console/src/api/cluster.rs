@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use formats::finding::Kind;
 use futures_util::future::join_all;
 use ops::Login;
 use ops::members::{
@@ -149,7 +148,7 @@ impl Cluster {
         // A member that does not serve is not compared, which does not show that it has recovered.
         for row in rows.iter().filter(|row| row.srvr.mode.is_serving()) {
             let Some(address) = &row.address else { continue };
-            self.monitor.record_divergence(address, row.has(Kind::TreeDiffers));
+            self.monitor.record_divergence(address, row.has_other_tree());
         }
 
         let described: Vec<Value> = rows.iter().map(|row| describe_row(row, &readings)).collect();

@@ -29,6 +29,9 @@ const TICK_PX = 56;
 const LABEL_PX = 120;
 const LABEL_LINES = 2;
 
+/** Marks that are this close look like one, and share a label. */
+const SAME_MOMENT_PX = 3;
+
 /** The readout lists the events within this distance of the selected moment. */
 const REACH_PX = 10;
 const READOUT_EVENTS_MAX = 6;
@@ -188,29 +191,30 @@ function trace(plot, values, yOf) {
 }
 
 /**
- * A label ends at its mark. It also stands for the older marks that are below it.
+ * A label ends at the marks that it names. Where two would overlap, the graver and then the newer one gets the room,
+ * and only the readout names the other.
  * @param {Plot} plot
  * @param {number} widthPx
  */
 function labelMarks(plot, widthPx) {
   const width = Math.min(SIZE, (SIZE * LABEL_PX) / widthPx);
+  const sameMoment = (SIZE * SAME_MOMENT_PX) / widthPx;
 
-  /** @type {{ end: number, marks: Mark[] }[]} */
-  const groups = [];
-  for (const mark of plot.marks.toReversed()) {
-    const end = xOf(plot, mark.timeMs);
-    const newer = groups.at(-1);
-    if (newer && Math.max(end, width / 2) > newer.end - width) newer.marks.push(mark);
-    else groups.push({ end, marks: [mark] });
+  /** @type {{ x: number, end: number, marks: Mark[] }[]} */
+  const labels = [];
+  for (const mark of plot.marks.toReversed().sort((one, other) => other.weight - one.weight)) {
+    const x = xOf(plot, mark.timeMs);
+    // The margin of the value axis has room for half a label.
+    const end = Math.max(x, width / 2);
+
+    const shared = labels.find((it) => Math.abs(it.x - x) <= sameMoment);
+    if (shared) shared.marks.push(mark);
+    else if (labels.every((it) => Math.abs(it.end - end) >= width)) labels.push({ x, end, marks: [mark] });
   }
 
-  return groups.map(({ end, marks }) => {
-    const chief = marks.toSorted((one, other) => other.weight - one.weight).slice(0, LABEL_LINES);
-    const rows = marks.filter((it) => chief.includes(it)).map((it) => h("span", { class: it.tone }, it.label));
-    if (marks.length > rows.length) rows[0]?.append(` +${marks.length - rows.length}`);
-
-    // The margin of the value axis has room for half a label.
-    const label = place(h("div", { class: "marks" }, rows.reverse()), "right", SIZE - Math.max(end, width / 2));
+  return labels.map(({ end, marks }) => {
+    const rows = marks.slice(0, LABEL_LINES).map((it) => h("span", { class: it.tone }, it.label));
+    const label = place(h("div", { class: "marks" }, rows.reverse()), "right", SIZE - end);
     label.style.width = `${width}%`;
     return label;
   });

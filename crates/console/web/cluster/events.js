@@ -13,7 +13,7 @@ import { isServing, memberName, stateName } from "./monitor.js";
  * @property {string} text
  * @property {string} label A short form of the text.
  * @property {string} tone
- * @property {number} weight A label with too little room names the heaviest of its marks.
+ * @property {number} weight Of labels that would overlap, the heaviest is shown.
  */
 
 /** @type {Record<string, number>} */
@@ -56,6 +56,9 @@ function describeElection(name, epoch) {
 function describeRole(name, state) {
   const role = stateName(state);
   if (state === "down") return { text: t("{name} is down", { name }), tone: "bad" };
+  if (state === "unknown") {
+    return { text: t("{name} does not respond", { name }), label: t("{name} is silent", { name }), tone: "bad" };
+  }
   if (!isServing({ role: state })) return { text: t("{name} is {role}", { name, role }), tone: "warn" };
 
   return { text: t("{name} is serving as {role}", { name, role }), label: t("{name} is up", { name }), tone: "good" };

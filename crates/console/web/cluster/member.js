@@ -110,7 +110,12 @@ function resourceCards({ memory, disks, certificates }) {
   ]);
 
   const diskHeadings = [t("Directory"), ...[t("Files"), t("Free"), t("Capacity")].map(numeric)];
-  const diskRows = disks.map((it) => [DISKS[it.use], size(it.filesBytes), size(it.freeBytes), size(it.totalBytes)]);
+  const diskCells = disks.map((it) => [size(it.filesBytes), size(it.freeBytes), size(it.totalBytes)]);
+  // A member with one directory reports it twice.
+  const isOneDirectory = Boolean(disks[0]?.filesBytes) && disks[0]?.filesBytes === disks[1]?.filesBytes;
+  const diskRows = isOneDirectory
+    ? [[t("Data and log"), ...(diskCells[0] ?? [])]]
+    : disks.map((it, index) => [DISKS[it.use], ...(diskCells[index] ?? [])]);
 
   return h(
     "div",

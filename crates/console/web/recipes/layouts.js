@@ -35,6 +35,12 @@ export function kindByNames(path, all, application) {
   return { kind: kind === "Lock" && !names.some(isReaderOrWriter) ? LOCK_OR_ELECTION : kind, names };
 }
 
+/** The names of the locks and elections of Curator and kazoo. Each kind waits only for its own. */
+const WAITERS = [/-lock--?\d{9,10}$/, /latch--?\d{9,10}$/, /__(READ|WRIT)__-?\d{9,10}$/, /__r?lock__-?\d{9,10}$/];
+
+/** True if a path can have two holders or leaders. @param {string[]} names */
+export const mixesKinds = (names) => WAITERS.filter((kind) => names.some((name) => kind.test(name))).length > 1;
+
 /** @param {string} name */
 const isReaderOrWriter = (name) => isReader(name) || /__WRIT__|(^|[-_])write-lock[-_]/.test(name);
 

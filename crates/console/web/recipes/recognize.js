@@ -2,7 +2,16 @@
 
 import { NO_OWNER, call } from "../lib/api.js";
 import { join, nameOf, parentOf } from "../lib/paths.js";
-import { LOCK_OR_ELECTION, candidateOf, inNaturalOrder, inTurn, isReader, kindByNames, mayBeGroup } from "./layouts.js";
+import {
+  LOCK_OR_ELECTION,
+  candidateOf,
+  inNaturalOrder,
+  inTurn,
+  isReader,
+  kindByNames,
+  mayBeGroup,
+  mixesKinds,
+} from "./layouts.js";
 import { parseDubbo, parseInstance } from "./services.js";
 
 /** @import { Entry } from "../lib/api.js" */
@@ -16,7 +25,7 @@ import { parseDubbo, parseInstance } from "./services.js";
  * @property {string} owner
  * @property {number} since
  *
- * @typedef {{ kind: string, path: string, total: number, participants: Participant[] }} Recipe
+ * @typedef {{ kind: string, path: string, total: number, participants: Participant[], isMixed: boolean }} Recipe
  */
 
 /** The number of children that are read, from the head of the queue. */
@@ -51,7 +60,7 @@ export async function readRecipe(path, signal) {
     since: stat?.ctime ?? 0,
     ...describe(kind, index < holders, nameOf(path), text),
   }));
-  return { kind, path, total: names.length, participants };
+  return { kind, path, total: names.length, participants, isMixed: mixesKinds(all) };
 }
 
 /**

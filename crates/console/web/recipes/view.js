@@ -5,7 +5,7 @@ import { h } from "../lib/dom.js";
 import { dateTime, number, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { nameOf } from "../lib/paths.js";
-import { badge, card, sessionLink, table, truncation, znodeLink } from "../lib/widgets.js";
+import { badge, card, notice, sessionLink, table, truncation, znodeLink } from "../lib/widgets.js";
 import { LOCK_OR_ELECTION } from "./layouts.js";
 
 /** @type {Record<string, string>} */
@@ -49,7 +49,7 @@ const TONES = new Map([
 ]);
 
 /** @param {import("./recognize.js").Recipe} recipe */
-export function recipeCard({ kind, path, total, participants }) {
+export function recipeCard({ kind, path, total, participants, isMixed }) {
   const [shared, isService] = [sharedParameters(participants), kind === "Service" || kind === "Dubbo"];
   const rows = participants.map((it) => [
     badge(ROLES.get(it.role) ?? visible(it.role), TONES.get(it.role)),
@@ -62,6 +62,8 @@ export function recipeCard({ kind, path, total, participants }) {
   const element = card(
     h("span", {}, `${TITLES[kind]} `, znodeLink(path)),
     [summary],
+    isMixed &&
+      notice(t("Another kind of lock or election also uses this path. The kinds do not wait for each other.")),
     table(headings, rows),
     shared.size > 0 && h("p", { class: "hint" }, t("Parameters of every row:"), parameterList([...shared])),
     truncation(rows.length, total),

@@ -51,6 +51,8 @@ export default {
   "{count} members": "{count} 个成员",
   "1 instance": "1 个实例",
   "{count} instances": "{count} 个实例",
+  "Another kind of lock or election also uses this path. The kinds do not wait for each other.":
+    "另一种锁或选举也在使用此路径。不同种类之间不会互相等待。",
   "1 participant": "1 个参与者",
   "{count} participants": "{count} 个参与者",
 };

@@ -10,7 +10,7 @@ import { divide } from "./model.js";
 /** @import { Metric, Part, Row, Scan } from "./model.js" */
 /** @typedef {{ part: Part, path: string, level: number, top: number, share: number, color: number }} Cell */
 
-const COLUMNS = [t("Children"), t("Their children"), t("Third level")];
+const COLUMNS = [t("First level"), t("Second level"), t("Third level")];
 
 /** A smaller subtree would be too thin to click, so it joins the remainder. */
 const SHARE_MIN = 0.012;

@@ -76,7 +76,8 @@ export default {
   "Stopped after deleting at least {znodes}. A new plan finds the rest.":
     "已停止，至少删除了 {znodes}。重新生成计划即可找到其余节点。",
   "Skipped as changed or protected: {count}.": "因已变更或无权删除而跳过 {count} 个。",
-  "Their children": "第二层",
+  "First level": "第一层",
+  "Second level": "第二层",
   "Third level": "第三层",
   "The height of a box is its share of the memory. Select a box to open it.":
     "方块的高度表示其内存占比。点击方块可进入该子树。",

@@ -15,7 +15,7 @@ import { amount, requestFor, selectionList, size } from "./subtree.js";
 /** @import { Scope } from "./subtree.js" */
 
 const PROSPECTS = {
-  yes: t("You can undo this, for as long as the servers keep their history."),
+  yes: t("You can undo this while the servers keep their history, unless an ACL forbids creating the znodes."),
   denied: t("You cannot undo this in this session. The superuser can restore the znodes from History."),
   no: t("This console cannot undo it."),
   unknown: t("It is not known whether this can be undone."),

@@ -182,7 +182,8 @@ export default {
   "Ephemeral znodes that running clients own here: {count}. No undo restores them.":
     "其中有 {count} 个临时节点属于正在运行的客户端，撤销无法恢复它们。",
   "Checking whether this can be undone…": "正在检查此操作能否撤销…",
-  "You can undo this, for as long as the servers keep their history.": "只要服务器还保留着历史记录，就可以撤销此操作。",
+  "You can undo this while the servers keep their history, unless an ACL forbids creating the znodes.":
+    "只要服务器还保留着历史记录，且 ACL 允许创建这些节点，就可以撤销此操作。",
   "You cannot undo this in this session. The superuser can restore the znodes from History.":
     "当前会话无法撤销此操作。超级用户可以在“历史”中恢复这些节点。",
   "This console cannot undo it.": "此控制台无法撤销该操作。",

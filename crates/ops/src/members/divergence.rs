@@ -23,6 +23,9 @@ use super::{Answer, Inspector, Mode, Row, Srvr, WordError};
 /// Java reads its zxid and its znode count separately, so they must last this long.
 const SETTLE_TIME: Duration = Duration::from_millis(200);
 
+/// How the finding of a second leader begins.
+pub(super) const SECOND_LEADER: &str = "it leads, and so does";
+
 /// When to open a session on a member, whose transaction makes the member compare digests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Probe {
@@ -243,7 +246,7 @@ impl Inspector {
             let remedy = "if that lasts, they are separate ensembles, so stop one, correct its \
                           server.N lines, and run `rookeeper recover resync zoo.cfg` on its members";
             let finding =
-                Finding::new(Kind::TreeDiffers, format!("it leads, and so does {name}"), remedy);
+                Finding::new(Kind::TreeDiffers, format!("{SECOND_LEADER} {name}"), remedy);
             let comparison = Comparison { findings: vec![finding], ..Comparison::default() };
             return Divergences([(other.to_string(), comparison)].into());
         }

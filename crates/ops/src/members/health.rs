@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::discovery::{Origin, Target};
+use super::divergence::SECOND_LEADER;
 use super::{Answer, HistoryStart, Inspector, Members, Mode, Srvr, WordError};
 
 const NOT_ZOOKEEPER: &str = "the response is not ZooKeeper's";
@@ -65,6 +66,14 @@ impl Row {
     #[must_use]
     pub fn has(&self, kind: Kind) -> bool {
         self.findings.iter().any(|finding| finding.is(kind))
+    }
+
+    /// True if a comparison has shown that its tree differs. A second leader shows no such thing: a
+    /// Java leader that was paused still claims its role for a moment.
+    #[must_use]
+    pub fn has_other_tree(&self) -> bool {
+        let mut differences = self.findings.iter().filter(|it| it.is(Kind::TreeDiffers));
+        differences.any(|finding| !finding.problem.starts_with(SECOND_LEADER))
     }
 
     /// True if the server may well be up, but could not be asked. `error` has the reason.
@@ -295,6 +304,14 @@ mod tests {
             Inspector::new(&crate::ClientSettings::default(), std::time::Duration::ZERO);
         let advice = inspector.address_advice();
         assert!(advice.contains("TLS options") && advice.contains("omit --config"), "{advice}");
+    }
+
+    #[test]
+    fn a_second_leader_is_no_proof_of_another_tree() {
+        for (problem, expected) in [(SECOND_LEADER, false), ("its digest differs", true)] {
+            let findings = vec![Finding::new(Kind::TreeDiffers, problem.to_owned(), "")];
+            assert_eq!(Row { findings, ..Row::default() }.has_other_tree(), expected);
+        }
     }
 
     #[test]
