@@ -4,12 +4,12 @@
 //! The pairs come from the page itself, so a name in its table that no driver knows fails the test.
 //! They share one server, one JVM and one Python process, and run side by side on paths of their own.
 
+mod checks;
 mod command;
 mod foreign;
 mod library;
 mod mixes;
 mod participant;
-mod scenarios;
 mod table;
 
 use std::sync::Mutex;
@@ -39,7 +39,7 @@ fn the_table_says_which_recipes_share_a_path() -> Result<()> {
     let rows = table::read()?;
     let mut cases = Vec::new();
     for row in &rows {
-        let check = scenarios::for_layout(&row.layout)?;
+        let check = checks::for_layout(&row.layout)?;
         ensure!(row.entries.len() > 1, "the row {:?} has no pair", row.layout);
         for first in &row.entries {
             let others = row.entries.iter().filter(|second| *second != first);
