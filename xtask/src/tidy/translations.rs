@@ -1,34 +1,37 @@
 //! Checks that each Chinese page of the manual has the commands and the outline of the English one.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 
-use super::text;
+use super::{files, text};
+use crate::workspace::root;
 
-const TRANSLATED: &[&str] = &[
-    "docs/getting-started",
-    "docs/concepts",
-    "docs/java",
-    "docs/migration",
-    "docs/operations/install",
-    "docs/operations/deployment",
-    "docs/operations/monitoring",
-    "docs/operations/backup",
-    "docs/operations/incidents",
-];
+const TRANSLATION_SUFFIX: &str = ".zh-CN.md";
 
 pub(super) fn check() -> Result<Vec<String>> {
     let mut problems = Vec::new();
-    for page in TRANSLATED {
-        let read = |extension| text(&Path::new(page).with_extension(extension));
-        for difference in differences(&read("md")?, &read("zh-CN.md")?) {
-            problems.push(format!("{page}.md and its translation differ in {difference}"));
+    for translation in files("docs", &["md"])? {
+        let Some(original) = original_of(&translation) else { continue };
+        let name = original.display();
+        if !root().join(&original).is_file() {
+            problems.push(format!("{name} does not exist, but has a translation"));
+            continue;
+        }
+
+        for difference in differences(&text(&original)?, &text(&translation)?) {
+            problems.push(format!("{name} and its translation differ in {difference}"));
         }
     }
     Ok(problems)
+}
+
+/// The path of the English page, or `None` if `page` is not a translation.
+fn original_of(page: &Path) -> Option<PathBuf> {
+    let stem = page.to_str()?.strip_suffix(TRANSLATION_SUFFIX)?;
+    Some(format!("{stem}.md").into())
 }
 
 fn differences(original: &str, translation: &str) -> Vec<String> {
@@ -64,6 +67,13 @@ fn untranslated_parts(markdown: &str) -> BTreeSet<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_translation_lies_beside_its_original() {
+        let original = |page| original_of(Path::new(page));
+        assert_eq!(original("docs/a/locks.zh-CN.md"), Some("docs/a/locks.md".into()));
+        assert_eq!(original("docs/a/locks.md"), None);
+    }
 
     #[test]
     fn only_prose_and_diagrams_may_differ() {
