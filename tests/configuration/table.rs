@@ -1,6 +1,6 @@
 //! Rookeeper treats every configuration in the table as the table says.
 
-use harness::configuration::{Case, Table, document, read};
+use harness::configuration::{Case, Table, read};
 use libtest_mimic::Trial;
 
 fn table() -> Vec<Case> {
@@ -15,7 +15,6 @@ pub fn trials() -> Vec<Trial> {
             "the_table_is_large_and_every_file_is_in_it",
             the_table_is_large_and_every_file_is_in_it,
         ),
-        trial("the_document_lists_the_differences", the_document_lists_the_differences),
     ];
     for case in table() {
         trials.push(trial(&format!("row::{}", case.name), move || check_row(&case)));
@@ -66,14 +65,4 @@ fn the_table_is_large_and_every_file_is_in_it() {
         let name = path.file_stem().and_then(|stem| stem.to_str()).expect("a name");
         assert!(cases.iter().any(|case| case.name == name), "no row is named {name}");
     }
-}
-
-fn the_document_lists_the_differences() {
-    let document = std::fs::read_to_string(document::path()).expect("the document");
-    let rendered = document::render(&document, &Table::load().expect("the table"))
-        .expect("the document has all section markers");
-    assert!(
-        rendered == document,
-        "run: cargo run -p checks --example record_configuration -- --ours"
-    );
 }

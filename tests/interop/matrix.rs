@@ -2,27 +2,26 @@
 //! through one implementation must appear on the other.
 //!
 //! By default the test runs one ensemble, chosen by the seed, and `cargo xtask ci --full` runs them
-//! all. `ROOKEEPER_MATRIX=all` also writes the results to a document.
+//! all. `docs/reference/compatibility-matrix.md` lists the releases.
 
-use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use devtools::pins::JARS;
 use harness::client::{Session, create_body};
 use harness::ensemble::{Ensemble, Id};
 use harness::load;
 use harness::quorum_proxy::Link;
+use harness::reference::check_sections;
 use harness::{Failures, Kind, Release, Server, Settings, wait_until, workspace};
 use tree::DigestScheme;
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, ErrorCode, OpCode, Perms,
     SetAclRequest, SetDataRequest, WriteRequest,
 };
-
-const DOCUMENT: &str = "docs/reference/compatibility-matrix.md";
 
 /// Time limit for an expected event.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -88,6 +87,12 @@ const RELEASES: [Release; 8] = [
     Release::V3_9,
     Release::V3_10,
 ];
+
+/// The first release with container and TTL znodes.
+const FIRST_WITH_CONTAINERS: Release = Release::V3_5;
+
+/// The first release that compares digests of the tree.
+const FIRST_WITH_DIGESTS: Release = Release::V3_6;
 
 /// A running mixed ensemble.
 struct Fixture {
@@ -201,7 +206,7 @@ impl Fixture {
                 WriteRequest::SetData(set(b)),
             ]),
         ];
-        let has_3_4 = self.ensemble.servers.values().any(|it| is_before(it, Release::V3_5));
+        let has_3_4 = self.ensemble.servers.values().any(|it| is_before(it, FIRST_WITH_CONTAINERS));
         for request in requests {
             let is_for_3_4 = has_3_4 && at == self.theirs;
             let request = request.without_create2().filter(|_| is_for_3_4).unwrap_or(request);
@@ -341,19 +346,18 @@ impl Fixture {
     }
 }
 
-/// Runs all scenarios on one ensemble. Returns the duration of each, in milliseconds.
-fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
+/// Runs all scenarios on one ensemble.
+fn run_scenarios(release: Release, topology: &Topology) -> Result<()> {
     let kinds = (topology.kinds)(Kind::Java(release));
     let ensemble = Ensemble::of(&kinds).settings(settings).observers(topology.observers).start()?;
     let Topology { ours, theirs, .. } = *topology;
     let mut fixture = Fixture { ensemble, ours, theirs };
-    let mut took_ms = Vec::new();
+
     let mut failures = Failures::default();
     for (number, (what, happen)) in SCENARIOS.iter().enumerate() {
-        let (begun, path) = (Instant::now(), format!("/event-{number}"));
+        let path = format!("/event-{number}");
         let event = || happen(&mut fixture, &path).with_context(|| fixture.ensemble.logs());
         if failures.run(what, event).is_some() {
-            took_ms.push(begun.elapsed().as_millis());
             continue;
         }
         // Without servers, every remaining scenario would only wait for its timeout.
@@ -363,8 +367,7 @@ fn run_scenarios(release: Release, topology: &Topology) -> Result<Vec<u128>> {
         }
     }
     failures.run("digests", || check_digests(&fixture.ensemble));
-    failures.finish()?;
-    Ok(took_ms)
+    failures.finish()
 }
 
 fn is_before(server: &Server, release: Release) -> bool {
@@ -372,8 +375,7 @@ fn is_before(server: &Server, release: Release) -> bool {
 }
 
 fn check_digests(ensemble: &Ensemble) -> Result<()> {
-    // Digests were introduced in 3.6.
-    let compares = |server: &&Server| !is_before(server, Release::V3_6);
+    let compares = |server: &&Server| !is_before(server, FIRST_WITH_DIGESTS);
     for server in ensemble.servers.values().filter(compares) {
         let mismatches = server.metric("zk_digest_mismatches_count")?;
         ensure!(mismatches == 0, "{mismatches} digest mismatches on {}", server.kind());
@@ -383,30 +385,49 @@ fn check_digests(ensemble: &Ensemble) -> Result<()> {
 
 #[test]
 fn mixed_ensembles_stay_consistent() -> Result<()> {
-    let is_whole = std::env::var("ROOKEEPER_MATRIX").is_ok_and(|which| which == "all");
     let all: Vec<(Release, &Topology)> = RELEASES
         .into_iter()
         .flat_map(|release| TOPOLOGIES.iter().map(move |topology| (release, topology)))
         .collect();
     let first = workspace::seed()? % all.len() as u64;
-    let chosen = if is_whole { all.len() as u64 } else { workspace::by_tier(1, all.len() as u64) };
-    let mut columns = Vec::new();
+    let chosen = workspace::by_tier(1, all.len() as u64);
+
     let mut failures = Failures::default();
     for number in 0..chosen {
         let (release, topology) = all[usize::try_from((first + number) % all.len() as u64)?];
         let what = format!("ZooKeeper {}: {}", release.line(), topology.what);
-        let Some(took_ms) = failures.run(&what, || run_scenarios(release, topology)) else {
-            continue;
-        };
-        println!("{what}: {} scenarios in {} ms", took_ms.len(), took_ms.iter().sum::<u128>());
-        columns.push((release, topology, took_ms));
+        if failures.run(&what, || run_scenarios(release, topology)).is_some() {
+            println!("{what}: {} scenarios passed", SCENARIOS.len());
+        }
     }
-    failures.finish()?;
-    if is_whole {
-        columns.sort_by_key(|(release, topology, _)| (*release, topology.what));
-        fs::write(workspace::root().join(DOCUMENT), document(&columns)?)?;
+    failures.finish()
+}
+
+#[test]
+fn the_matrix_page_lists_what_runs() -> Result<()> {
+    let mut releases = String::from(
+        "| Apache ZooKeeper | shares an ensemble | container and TTL znodes | digests compared |\n\
+         |---|---|---|---|\n",
+    );
+    for release in RELEASES {
+        let yes_since = |first| if release >= first { "yes" } else { "no" };
+        let version = pinned_version(release)?;
+        let containers = yes_since(FIRST_WITH_CONTAINERS);
+        let digests = yes_since(FIRST_WITH_DIGESTS);
+        releases += &format!("| {version} | yes | {containers} | {digests} |\n");
     }
-    Ok(())
+
+    let topologies = TOPOLOGIES.iter().map(|topology| format!("- {}\n", topology.what)).collect();
+    let sections = [("releases", releases), ("topologies", topologies)];
+    check_sections("compatibility-matrix", &sections, "--test interop the_matrix_page")
+}
+
+/// Returns the full version of the jar that the tests run for `release`, such as 3.9.6.
+fn pinned_version(release: Release) -> Result<&'static str> {
+    let jars = JARS.iter().find(|jars| jars.name == release.line());
+    let server = jars.and_then(|jars| jars.artifacts.first());
+    let version = server.and_then(|it| it.strip_prefix("org.apache.zookeeper:zookeeper:"));
+    version.with_context(|| format!("no jar is pinned for {}", release.line()))
 }
 
 #[test]
@@ -559,27 +580,4 @@ fn tls_peer_is_reported() -> Result<()> {
     let leader = ensemble.leader()?;
     Session::open(ensemble.addr(leader), 30_000)?.create("/next", b"", CreateMode::Persistent)?;
     Ok(())
-}
-
-/// Formats one table per topology, with one column per release.
-fn document(columns: &[(Release, &Topology, Vec<u128>)]) -> Result<String> {
-    let mut text = String::from(
-        "# Compatibility matrix\n\n\
-         Rookeeper passes these scenarios in mixed ensembles with Apache ZooKeeper 3.4 to 3.10:\n\
-         all trees are equal, and no server reports a digest mismatch. Each cell is the duration\n\
-         of a scenario in milliseconds, including its restarts. To regenerate this page, run\n\
-         `ROOKEEPER_MATRIX=all cargo xtask ci --full --only matrix`.\n",
-    );
-    for Topology { what: topology, .. } in TOPOLOGIES {
-        let columns = || columns.iter().filter(|(_, there, _)| there.what == *topology);
-        write!(text, "\n## {topology}\n\n| Apache ZooKeeper")?;
-        columns().try_for_each(|(release, ..)| write!(text, " | {}", release.line()))?;
-        writeln!(text, " |\n|---{}|", "|--:".repeat(columns().count()))?;
-        for (row, (what, _)) in SCENARIOS.iter().enumerate() {
-            write!(text, "| {what}")?;
-            columns().try_for_each(|(.., took_ms)| write!(text, " | {}", took_ms[row]))?;
-            text += " |\n";
-        }
-    }
-    Ok(text)
 }

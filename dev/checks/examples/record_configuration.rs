@@ -1,15 +1,15 @@
-//! Regenerates the configuration table and the generated sections of its document.
+//! Regenerates `tests/configuration/table.toml`.
 //!
 //! Runs Apache ZooKeeper and Rookeeper's parser on each case and records both outcomes. Review the
 //! diff before committing it. The arguments are case names; the default is all cases. `--ours`
-//! skips Apache ZooKeeper.
+//! skips Apache ZooKeeper. A new kind of difference belongs in `docs/reference/configuration.md`.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
 use anyhow::Result;
-use harness::configuration::{Case, Table, document, read, run};
+use harness::configuration::{Case, Table, read, run};
 use harness::{Kind, Release};
 
 const WORKERS: usize = 2;
@@ -33,8 +33,7 @@ fn main() -> Result<()> {
         let workers: Vec<_> = (0..WORKERS).map(|_| scope.spawn(work)).collect();
         workers.into_iter().try_for_each(|worker| worker.join().expect("no worker panics"))
     })?;
-    table.save()?;
-    document::save(&table)
+    table.save()
 }
 
 fn record(java: bool, case: &mut Case) -> Result<()> {

@@ -18,6 +18,7 @@ pub mod configuration;
 pub mod container;
 pub mod differential;
 pub mod library;
+pub mod reference;
 pub mod release;
 pub mod runbook;
 pub mod script;

@@ -11,7 +11,7 @@ use std::path::Path;
 use clap::{Arg, Command, CommandFactory};
 use command::options::OptionSpec;
 use config::table::{self, Key, Scope, Support};
-use harness::configuration::document::replace;
+use harness::reference::check_sections;
 use harness::workspace::root;
 use server::metrics::{
     Counter, CounterSet, GAUGES, OpCount, Operation, OwnMetric, Refusal, Summary, SummarySet,
@@ -313,15 +313,5 @@ fn wrap(text: &str) -> String {
 
 /// Asserts that the marked sections of a page have the given text, or writes it if `BLESS` is set.
 fn check_page<const N: usize>(name: &str, sections: [(&str, String); N]) {
-    let path = root().join(format!("docs/reference/{name}.md"));
-    let current = fs::read_to_string(&path).unwrap();
-    let update =
-        |page: String, (marker, text): &(&str, String)| replace(&page, marker, text).unwrap();
-    let expected = sections.iter().fold(current.clone(), update);
-    if std::env::var_os("BLESS").is_some() {
-        fs::write(&path, expected).unwrap();
-    } else {
-        let remedy = "BLESS=1 cargo test --bin rookeeper reference";
-        assert!(current == expected, "{} is stale; run: {remedy}", path.display());
-    }
+    check_sections(name, &sections, "--bin rookeeper reference").unwrap();
 }

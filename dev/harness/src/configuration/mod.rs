@@ -5,8 +5,6 @@
 //! `configuration/cases/NAME.cfg`. In both, `@DIR@` is a placeholder for the case's working
 //! directory, and `@PORT@`, `@PORT2@` and `@PORT3@` for ports.
 
-pub mod document;
-
 use std::fs::{self, File};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
