@@ -76,7 +76,9 @@ pub(crate) struct Memory {
     gauge: &'static platform::memory::RssGauge,
     /// The usage at the last [`Memory::measure`]; 0 if it is unknown.
     measured_bytes: AtomicUsize,
-    /// The part of that usage which decides whether memory is short.
+    /// The least usage since the allocator's free pages were last purged by a measurement.
+    purged_bytes: AtomicUsize,
+    /// The part of the last usage which decides whether memory is short.
     lasting_bytes: AtomicUsize,
     /// The least usage so far, in thousandths of the size of the tree at that time.
     best_per_mille: AtomicUsize,
@@ -103,6 +105,7 @@ impl Memory {
             has_excess_connections: false.into(),
             has_excess_sessions: false.into(),
             measured_bytes: 0.into(),
+            purged_bytes: 0.into(),
             lasting_bytes: 0.into(),
             best_per_mille: usize::MAX.into(),
             output: OutputBudget::new(MemoryBudget::CLIENT_OUTPUT.bytes(), backpressure.clone()),
@@ -127,15 +130,29 @@ impl Memory {
     /// Reads the current usage and updates the low-memory state. Returns true if it is critical.
     pub(crate) fn measure(&self, tree: TreeSize) -> bool {
         let Some(mut used_bytes) = self.used_bytes() else { return false };
-        if !self.is_short() && self.is_full_at(self.find_lasting(used_bytes, tree)) {
+        if self.needs_purge(used_bytes, tree) {
             headroom::purge();
             used_bytes = self.used_bytes().unwrap_or(used_bytes);
+            self.purged_bytes.store(used_bytes, Ordering::Relaxed);
         }
 
         self.measured_bytes.store(used_bytes, Ordering::Relaxed);
         self.record_usage(self.find_lasting(used_bytes, tree), self.percent_max());
         self.resize_output_pool(used_bytes);
         used_bytes > self.critical_bytes()
+    }
+
+    /// True if the allocator must return its free pages now.
+    fn needs_purge(&self, used_bytes: usize, tree: TreeSize) -> bool {
+        // Free pages must not get writes refused.
+        let becomes_short =
+            !self.is_short() && self.is_full_at(self.find_lasting(used_bytes, tree));
+
+        // Large writes leave as many free pages as they use, and one batch of them can touch a
+        // sixth of the limit before the next measurement. A purge near the limit would be too late.
+        let least_bytes = self.purged_bytes.fetch_min(used_bytes, Ordering::Relaxed);
+        let room_bytes = self.limit_bytes.saturating_sub(least_bytes);
+        becomes_short || used_bytes > least_bytes + room_bytes / 3
     }
 
     /// Estimates the part of the usage that would be needed again after a restart.
@@ -245,6 +262,22 @@ mod tests {
         ] {
             let size = TreeSize { bytes: tree * PERCENT, pre_image_bytes: pre_images * PERCENT };
             assert_eq!(memory.find_lasting(used * PERCENT, size) / PERCENT, lasting, "at {used}%");
+        }
+    }
+
+    #[test]
+    fn free_pages_are_purged_after_a_third_of_the_room() {
+        let tree = TreeSize { bytes: MIB, pre_image_bytes: 0 };
+
+        // The usage after the last purge, whether memory is short, and the last usage without one.
+        for (purged, is_short, last) in [(22, false, 48), (82, true, 88)] {
+            let backpressure = Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED));
+            backpressure.set_memory_short(is_short);
+            let memory = Memory::with_limit(100 * MIB, backpressure);
+            memory.purged_bytes.store(purged * MIB, Ordering::Relaxed);
+
+            assert!(!memory.needs_purge(last * MIB, tree), "at {last}%");
+            assert!(memory.needs_purge((last + 1) * MIB, tree), "above {last}%");
         }
     }
 
