@@ -1,6 +1,6 @@
 # A tag vVERSION publishes the image and the chart, and drafts a release with the files of
-# `cargo xtask dist` and the archives for macOS and Windows. A manual run builds the same and
-# publishes nothing.
+# `cargo xtask dist` and the archives for macOS and Windows, which it attests. A manual run builds
+# the same and publishes nothing.
 name: Release
 
 on:
@@ -106,7 +106,10 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install
-      - run: ROOKEEPER_BUILD_COMMIT="${GITHUB_SHA:0:12}" cargo build --locked --release --target "$TRIPLE" -p rookeeper
+      - run: cargo install --locked cargo-auditable --version 0.7.8
+      - run: >-
+          ROOKEEPER_BUILD_COMMIT="${GITHUB_SHA:0:12}"
+          cargo auditable build --locked --release --target "$TRIPLE" -p rookeeper
       - uses: actions/download-artifact@v5
         with:
           name: licenses
@@ -205,7 +208,9 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     permissions:
+      attestations: write
       contents: write
+      id-token: write
       packages: write
     env:
       VERSION: ${{ needs.dist.outputs.version }}
@@ -250,6 +255,12 @@ jobs:
             docker exec "$arch" rookeeper create /started
             docker rm --force --volumes "$arch"
           done
+      # Before anything is published, so that no file of a release lacks its attestation.
+      - name: Attest the files
+        if: env.PUBLISH == 'true'
+        uses: actions/attest-build-provenance@v3
+        with:
+          subject-checksums: target/dist/SHA256SUMS
       - name: Log in to the registry
         if: env.PUBLISH == 'true'
         run: |

@@ -6,6 +6,7 @@
 mod archive;
 mod binary;
 mod chart;
+mod crate_list;
 mod deb;
 mod licenses;
 mod maintainer;
@@ -26,6 +27,7 @@ use clap::ValueEnum;
 use self::pgo::Profiler;
 use self::stage::Staged;
 use self::toolchain::Toolchain;
+use crate::fetch::{self, pins};
 use crate::process;
 use crate::workspace::target;
 
@@ -46,7 +48,7 @@ pub struct Options {
     /// Pack this binary instead of building one. May be repeated, once for each architecture.
     #[arg(long, value_name = "PATH", conflicts_with = "target")]
     binary: Vec<PathBuf>,
-    /// Accept a binary that is too large, or that needs a newer glibc than a release may.
+    /// Accept a binary that is too large, needs too new a glibc, or does not list its crates.
     #[arg(long)]
     no_limits: bool,
     /// Build without profile-guided optimization, which needs a second build and a training run.
@@ -182,7 +184,11 @@ fn binaries(options: &Options) -> Result<Vec<PathBuf>> {
     }
     let targets =
         if options.target.is_empty() { vec![Arch::of_host()?] } else { options.target.clone() };
+
     // Report a missing tool before the first build takes its minutes.
+    if !options.no_limits {
+        fetch::program(&pins::SYFT)?;
+    }
     let tools = |arch| {
         // The training measures this machine, so only its architecture gets a profile.
         let has_profile = !options.no_pgo && arch == Arch::of_host()?;

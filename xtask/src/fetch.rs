@@ -3,6 +3,7 @@
 //! Each item is a folder under `.cache`. It is complete if its stamp file matches its recipe.
 //! Otherwise it is outdated or left from an interrupted run, and is fetched again.
 
+mod auditable;
 mod c_client;
 mod conda;
 mod debian;
@@ -20,6 +21,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 pub use devtools::pins;
 
+pub use self::auditable::cargo_auditable;
 pub use self::conda::{conda_environment, is_on_path, program};
 pub use self::debian::containerd;
 pub use self::nextest::nextest;

@@ -281,8 +281,18 @@ pub const TESTCONTAINERS: &str = "testcontainers==4.15.0";
 /// The linter of Python programs.
 pub const RUFF: Program = Program { name: "ruff", package: "ruff=0.16.9" };
 
+/// The type checker of Python programs.
+pub const MYPY: &[&str] = &["mypy==2.4.1"];
+
 /// The linter of shell scripts.
 pub const SHELLCHECK: Program = Program { name: "shellcheck", package: "shellcheck=0.11.0" };
+
+/// The Cargo subcommand that embeds the list of its crates in a release binary. `release.yml` names
+/// the same version for macOS and Windows.
+pub const CARGO_AUDITABLE: &str = "0.7.8";
+
+/// The scanner that must find those crates.
+pub const SYFT: Program = Program { name: "syft", package: "syft=1.44.0" };
 
 /// conda-forge's GCC, which compiles the C code of a release and links it.
 pub const GCC: &str = "14.3.0";

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use devtools::installation::lay_out;
 
-use super::{Arch, VERSION, binary, licenses, output_folder, output_of, toolchain};
+use super::{Arch, VERSION, binary, crate_list, licenses, output_folder, output_of, toolchain};
 use crate::workspace::git;
 
 /// Each shell, and where it looks for completions below an installation prefix.
@@ -37,6 +37,9 @@ pub(super) fn stage(source: &Path, enforces_limits: bool) -> Result<Staged> {
     fs::copy(source, &stripped)?;
     output_of(toolchain::strip_command(arch)?.arg(&stripped))?;
     let glibc = binary::check(&stripped, arch, enforces_limits)?;
+    if enforces_limits {
+        crate_list::check(&stripped)?;
+    }
 
     let folder = output_folder().join(format!("stage/{}/rookeeper-{VERSION}", arch.name()));
     if folder.exists() {

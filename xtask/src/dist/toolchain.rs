@@ -109,8 +109,10 @@ impl Toolchain {
         let specs = linker_folder()?.join(format!("{}.specs", self.arch.name()));
         fs::write(&specs, output_of(Command::new(self.tool("gcc")).arg("-dumpspecs"))?)?;
 
-        let mut build = cargo::command("rustc --locked --release --bin rookeeper --target");
-        build.args([&triple, "--"]).arg(format!("-Clinker={}", self.tool("gcc").display()));
+        let mut build = Command::new(fetch::cargo_auditable()?);
+        build.current_dir(root()).args(["auditable", "rustc", "--locked", "--release"]);
+        build.args(["--bin", "rookeeper", "--target", &triple, "--"]);
+        build.arg(format!("-Clinker={}", self.tool("gcc").display()));
         build.arg(format!("-Clink-arg=-specs={}", specs.display()));
         build.env("CARGO_PROFILE_RELEASE_LTO", "fat");
         if let Some(flag) = rustflag {
