@@ -14,8 +14,8 @@ use crate::{cargo, workspace};
 pub const RELEASES: [&str; 6] =
     ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3"];
 
-/// The release from which the Debian package and the RPM are upgraded: 0.2.0.
-const PACKAGED_RELEASE: &str = "d6ddecb3";
+/// The release from which the Debian package and the RPM are upgraded: 0.3.0.
+const PACKAGED_RELEASE: &str = "cddd42b3";
 
 /// The crates whose API is stable.
 const PUBLIC_CRATES: [&str; 2] = ["rookeeper-client", "rookeeper-recipes"];

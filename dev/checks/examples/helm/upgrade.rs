@@ -10,12 +10,17 @@ use crate::release::WAIT;
 use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
+    the_chart_of_0_3_0_is_upgraded_and_rolled_back,
     the_chart_of_0_2_0_is_upgraded_and_rolled_back,
     the_chart_of_0_1_2_is_upgraded_and_rolled_back,
     the_chart_of_0_1_1_is_upgraded_and_rolled_back,
     a_degraded_ensemble_is_upgraded_only_on_request,
     the_oldest_image_scales_and_backs_up,
 ];
+
+fn the_chart_of_0_3_0_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
+    upgrade_and_roll_back(namespace, Image::V0_3_0)
+}
 
 fn the_chart_of_0_2_0_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
     upgrade_and_roll_back(namespace, Image::V0_2_0)

@@ -125,9 +125,8 @@ fn upgrade_and_roll_back() -> Result<()> {
     let project = Project { name: "previous", file: CONFLUENT };
     let mut path = String::new();
 
-    for image in
-        [Image::V0_1_2, Image::Current, Image::V0_1_2, Image::V0_2_0, Image::Current, Image::V0_2_0]
-    {
+    let releases = [Image::V0_1_2, Image::V0_2_0, Image::V0_3_0];
+    for image in releases.into_iter().flat_map(|release| [release, Image::Current, release]) {
         project.up(image)?;
 
         // The parent is the znode of the step before.
@@ -151,7 +150,7 @@ fn an_upgrade_merges_no_standalone_servers() -> Result<()> {
 
 fn successive_upgrades_merge_none() -> Result<()> {
     let project = Project { name: "twice", file: CONFLUENT };
-    expect_no_merge(&project, &[Image::V0_1_2, Image::V0_2_0, Image::Current])
+    expect_no_merge(&project, &[Image::V0_1_2, Image::V0_2_0, Image::V0_3_0, Image::Current])
 }
 
 fn an_upgrade_after_a_rollback_merges_none() -> Result<()> {

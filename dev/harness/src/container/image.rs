@@ -16,11 +16,12 @@ const ARCHIVE: &str = "ROOKEEPER_ARCHIVE";
 const IN_ENGINE: &str = "ROOKEEPER_IN_ENGINE";
 
 /// The images of earlier releases, with their commits.
-pub(super) const RELEASES: [(Image, &str); 4] = [
+pub(super) const RELEASES: [(Image, &str); 5] = [
     (Image::V0_1_0, "3c3acd05"),
     (Image::V0_1_1, "b3b9f331"),
     (Image::V0_1_2, "a1484c5b"),
     (Image::V0_2_0, "d6ddecb3"),
+    (Image::V0_3_0, "cddd42b3"),
 ];
 
 const DEADLINE: Duration = Duration::from_secs(300);
@@ -41,6 +42,8 @@ pub enum Image {
     V0_1_2,
     /// Release 0.2.0.
     V0_2_0,
+    /// Release 0.3.0.
+    V0_3_0,
 }
 
 impl Image {
@@ -53,6 +56,7 @@ impl Image {
             Image::V0_1_1 => "rookeeper:0.1.1",
             Image::V0_1_2 => "rookeeper:0.1.2",
             Image::V0_2_0 => "rookeeper:0.2.0",
+            Image::V0_3_0 => "rookeeper:0.3.0",
         }
     }
 
