@@ -1,12 +1,12 @@
 //! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
 
 mod chart_templates;
+mod guides;
 mod image_variables;
 mod server_script;
 
-use std::fs;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use devtools::installation::lay_out;
@@ -138,54 +138,5 @@ fn three_servers() -> Result<()> {
     for number in 1..=3 {
         installation.expect_output(&format!("bin/zkServer.sh stop zoo{number}.cfg"), "STOPPED")?;
     }
-    Ok(())
-}
-
-/// Runs each command in `docs/getting-started.md` and checks its documented output.
-#[test]
-fn guide_commands_print_the_documented_output() -> Result<()> {
-    let installation = Installation::new()?;
-    let first = ports::free(9);
-    let used = [2181_u16, 2182, 2183, 2888, 2889, 2890, 3888, 3889, 3890];
-    // The guide's ports may be in use, so substitute free ones.
-    let free = |text: &str| {
-        used.iter().zip(first..).fold(text.to_owned(), |text, (port, free)| {
-            text.replace(&port.to_string(), &free.to_string())
-        })
-    };
-    installation.expect_output(&format!("sed -i s/2181/{first}/ conf/zoo_sample.cfg"), "")?;
-    let shell = free("localhost:2181");
-    installation
-        .expect_output(&format!("sed -i 's|shell |shell -server {shell} |' bin/zkCli.sh"), "")?;
-    let guide = fs::read_to_string(installation.path().join("docs/getting-started.md"))?;
-    let sessions = guide.split("```console\n").skip(1).filter_map(|rest| rest.split("```").next());
-    let mut commands = 0;
-    for command in sessions.flat_map(|session| session.split("$ ").skip(1).collect::<Vec<_>>()) {
-        let (line, expected) = command.split_once('\n').unwrap_or((command, ""));
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            let (printed, _) = installation.run(&format!("{{ {}\n}}", free(line)))?;
-            let missing = expected.lines().find(|line| !printed.contains(&free(line)));
-            // A starting server reports its mode only once it serves.
-            let may_retry = line.contains(" status") && Instant::now() < deadline;
-            ensure!(missing.is_none() || may_retry, "$ {line}\n{printed}\n{missing:?} is missing");
-            if missing.is_none() {
-                // Under root, the commands also advise a change of the owner.
-                let is_warning = |it: &&str| {
-                    (it.starts_with("warning:") || it.starts_with("  ! ")) && !it.contains("chown")
-                };
-                let is_shown = |it: &str| expected.lines().any(|shown| it.contains(shown));
-                // Free space depends on the machine.
-                let unshown = printed
-                    .lines()
-                    .filter(is_warning)
-                    .find(|it| !is_shown(it) && !it.contains("free"));
-                ensure!(unshown.is_none(), "$ {line}\nthe guide does not show {unshown:?}");
-                break;
-            }
-        }
-        commands += 1;
-    }
-    ensure!(commands > 30, "only {commands} commands");
     Ok(())
 }
