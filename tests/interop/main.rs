@@ -3,6 +3,7 @@
 #![cfg(target_os = "linux")]
 
 mod charsets;
+mod cookbook;
 mod counters;
 mod cross_open;
 mod differential;

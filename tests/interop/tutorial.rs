@@ -1,4 +1,5 @@
-//! The examples of the Java tutorial pass their tests, and its pages quote them literally.
+//! The examples of the Java tutorial pass their tests. Its pages and the cookbook's quote the
+//! examples literally.
 
 use std::fs;
 use std::path::{self, Path};
@@ -48,6 +49,20 @@ fn code_blocks_are_excerpts_of_the_examples() -> Result<()> {
     for page in ["docs/java.md", "docs/java.zh-CN.md"] {
         check_excerpts(page, "java", "examples/java/*.java")?;
         check_excerpts(page, "python", "examples/python/*.py")?;
+    }
+    Ok(())
+}
+
+#[test]
+fn cookbook_blocks_are_excerpts_of_the_examples() -> Result<()> {
+    let pages = workspace::files(&["docs/cookbook/*.md"])?;
+    ensure!(!pages.is_empty(), "the cookbook has no pages");
+
+    for page in pages {
+        let page = page.to_string_lossy();
+        check_excerpts(&page, "java", "examples/java/src/main/*.java")?;
+        check_excerpts(&page, "python", "examples/python/cookbook/*.py")?;
+        check_excerpts(&page, "rust", "examples/rust/*.rs")?;
     }
     Ok(())
 }

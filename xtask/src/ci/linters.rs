@@ -2,19 +2,51 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 
 use super::job::Job;
-use crate::fetch::{pins, program};
-use crate::workspace::{files, helm_charts, root};
+use crate::fetch::{pins, program, python_with};
+use crate::workspace::{cache, files, helm_charts, root, target};
 
 /// Runs shellcheck on the shell scripts of the packages, the image, the chart and the release build.
 pub(super) fn shell_scripts(job: &mut Job) -> Result<()> {
     let mut scripts: Vec<PathBuf> =
         files(&["deploy", "dev/checks", "dev/harness", "tests/security", "xtask"])?;
     scripts.retain(|path| is_shell_script(path, &fs::read(root().join(path)).unwrap_or_default()));
-    job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))
+    job.check(program(&pins::SHELLCHECK)?.arg("--external-sources").args(scripts))?;
+
+    cookbook_scripts(job)
+}
+
+/// Runs shellcheck on each page of the cookbook, whose `sh` blocks a reader pastes into one shell.
+fn cookbook_scripts(job: &mut Job) -> Result<()> {
+    let folder = target().join("cookbook-scripts");
+    fs::create_dir_all(&folder)?;
+
+    let mut shellcheck = program(&pins::SHELLCHECK)?;
+    for page in files(&["docs/cookbook/*.md", ":!*.zh-CN.md"])? {
+        let script = folder.join(page.file_name().context("the page has no name")?);
+        fs::write(&script, keep_shell_blocks(&fs::read_to_string(root().join(&page))?))?;
+        shellcheck.arg(script);
+    }
+    job.check(shellcheck.arg("--shell=sh"))
+}
+
+/// Empties each line outside the `sh` blocks, so that a finding has the line number of the page.
+fn keep_shell_blocks(markdown: &str) -> String {
+    let mut script = String::new();
+    let mut is_in_block = false;
+    for line in markdown.lines() {
+        if line.starts_with("```") {
+            is_in_block = line == "```sh";
+        } else if is_in_block {
+            script.push_str(line);
+        }
+        script.push('\n');
+    }
+    script
 }
 
 /// Maintainer scripts have no extension, and sourced files have no `#!` line.
@@ -31,6 +63,16 @@ pub(super) fn python_programs(job: &mut Job) -> Result<()> {
     let options = ["check", "--no-cache", "--select=E,F,ANN", "--line-length=100"];
     let untyped = "--extend-exclude=dev/clients/benchmark/client.py,dev/clients/kazoo/recipes.py";
     job.check(program(&pins::RUFF)?.args(options).args([untyped, "dev/clients", "examples"]))
+}
+
+/// Runs mypy on the cookbook's programs. kazoo has no annotations, so mypy reads its source only
+/// for the names and the parameters.
+pub(super) fn python_types(job: &mut Job) -> Result<()> {
+    let mut mypy = Command::new(python_with("mypy", pins::MYPY)?);
+    mypy.args(["-m", "mypy", "--strict", "--cache-dir"]).arg(target().join("mypy"));
+    mypy.args(["--follow-imports=silent", "--untyped-calls-exclude=kazoo"]);
+    mypy.env("MYPYPATH", cache().join("kazoo"));
+    job.check(mypy.current_dir(root()).arg("examples/python/cookbook"))
 }
 
 /// Runs actionlint, which passes each `run:` script to shellcheck.
@@ -74,6 +116,13 @@ pub(super) fn dependencies(job: &mut Job) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_shell_blocks_of_a_page_remain() {
+        let page = "Run:\n```sh\nls\n```\n```text\nfile\n```\n";
+
+        assert_eq!(keep_shell_blocks(page), "\n\nls\n\n\n\n\n");
+    }
 
     #[test]
     fn scripts_are_found_by_extension_or_interpreter() {

@@ -137,8 +137,15 @@ pub(super) const STEPS: &[Step] = &[
         ..CHECK
     },
     Step {
+        name: "python-types",
+        description: "mypy on the cookbook's Python programs",
+        needs: &["fetch"],
+        run: linters::python_types,
+        ..CHECK
+    },
+    Step {
         name: "shell-lints",
-        description: "shellcheck on the scripts of the packages and the image",
+        description: "shellcheck on the scripts of the packages, the image and the cookbook",
         requires: &[tools::SHELLCHECK],
         run: linters::shell_scripts,
         ..CHECK

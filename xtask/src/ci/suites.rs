@@ -32,12 +32,16 @@ const LONG_SUITES: &[&str] = &["server/disk/crash", "ensemble/history"];
 /// This test also runs only that often, because it takes minutes.
 const LONG_TEST: &str = "test(=clients::kazoo::kazoo_passes_its_own_suite)";
 
-/// Runs the chosen suites under the run's conditions.
+/// The tests of the cookbook, which wait for minutes until the sessions of killed clients expire.
+const COOKBOOK_TESTS: &str = "(binary_id(=rookeeper::interop) & test(/^cookbook::/))";
+
+/// Runs the chosen suites under the run's conditions. The cookbook needs `--full` or `--only`.
 pub(super) fn run(job: &mut Job) -> Result<()> {
     let chosen = if job.suites.is_empty() {
         test_tree::ensure_all_built(&nextest::list(SUITE_TESTS)?)?;
         nextest::check_overrides()?;
-        "all()".into()
+        nextest::ensure_matches(COOKBOOK_TESTS)?;
+        if job.options.full { "all()".into() } else { format!("not {COOKBOOK_TESTS}") }
     } else {
         any_of(job.suites, &[])?
     };

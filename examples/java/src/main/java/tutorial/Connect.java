@@ -10,7 +10,7 @@ import org.apache.curator.retry.ExponentialBackoffRetry;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooKeeper;
 
-/** Step 1: opens a session, with ZooKeeper's client or with Curator. */
+/** Steps 1 and 4: opens a session, with ZooKeeper's client or with Curator. */
 public final class Connect {
     static ZooKeeper open(String servers) throws Exception {
         var connected = new CountDownLatch(1);
@@ -26,7 +26,7 @@ public final class Connect {
         return zk;
     }
 
-    static CuratorFramework openCurator(String servers) throws Exception {
+    public static CuratorFramework openCurator(String servers) throws Exception {
         var retries = new ExponentialBackoffRetry(1000, 3);
         var curator = CuratorFrameworkFactory.newClient(servers, 10_000, 10_000, retries);
         curator.start();

@@ -8,7 +8,7 @@ import org.springframework.cloud.client.ServiceInstance;
 import org.springframework.cloud.client.discovery.DiscoveryClient;
 import org.springframework.context.ConfigurableApplicationContext;
 
-/** Step 7: a Spring Boot application that registers as "shop" and discovers services. */
+/** Step 5: a Spring Boot application that registers as "shop" and discovers services. */
 @SpringBootApplication
 public class Discovery {
     static ConfigurableApplicationContext start(String servers) {

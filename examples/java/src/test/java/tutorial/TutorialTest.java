@@ -1,17 +1,13 @@
 package tutorial;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.net.URI;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
-import org.apache.curator.framework.CuratorFramework;
-import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooKeeper;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -56,41 +52,9 @@ class TutorialTest extends RookeeperFixture {
     }
 
     @Test
-    void serversGoOnlineAndOffline() throws Exception {
-        try (var first = Connect.open(servers)) {
-            Servers.register(first, "web1");
-            Servers.follow(first, lines::add);
-            assertEquals("online: [web1]", lines.take());
-            try (var second = Connect.open(servers)) {
-                Servers.register(second, "web2");
-                assertEquals("online: [web1, web2]", lines.take());
-            }
-            assertEquals("online: [web1]", lines.take());
-        }
-    }
-
-    @Test
-    void theLockHasOneHolderAtATime() throws Exception {
-        try (var first = Connect.openCurator(servers); var second = Connect.openCurator(servers)) {
-            assertTrue(Lock.runLocked(first, 30, () -> lines.add("free: " + isLockFree(second))));
-            assertEquals("free: false", lines.take());
-            assertTrue(isLockFree(second));
-        }
-    }
-
-    @Test
-    void theNextCandidateTakesOver() throws Exception {
-        try (var first = Connect.openCurator(servers); var second = Connect.openCurator(servers)) {
-            var leader = Election.join(first, "web1", lines::add);
-            assertEquals("web1 leads", lines.take());
-            Watcher onJoin = event -> lines.add("joined");
-            first.getChildren().usingWatcher(onJoin).forPath("/election");
-            try (var candidate = Election.join(second, "web2", lines::add)) {
-                assertEquals("joined", lines.take());
-                assertEquals("web1", candidate.getLeader().getId());
-                leader.close();
-                assertEquals("web2 leads", lines.take());
-            }
+    void curatorConnects() throws Exception {
+        try (var curator = Connect.openCurator(servers)) {
+            assertEquals(List.of("zookeeper"), curator.getChildren().forPath("/"));
         }
     }
 
@@ -101,10 +65,6 @@ class TutorialTest extends RookeeperFixture {
             assertEquals(List.of(URI.create("http://127.0.0.1:" + port)),
                     Discovery.find(context, "shop"));
         }
-    }
-
-    private static boolean isLockFree(CuratorFramework curator) {
-        return assertDoesNotThrow(() -> Lock.runLocked(curator, 0, () -> {}));
     }
 
     private static List<String> children(ZooKeeper zk, String path) throws Exception {

@@ -1,0 +1,43 @@
+"""Assigns a job, works on one, or lists the progress of all."""
+
+import sys
+
+from kazoo.client import KazooClient
+
+from common import connect, wait_for_enter
+
+
+def assign(client: KazooClient, job: str) -> None:
+    client.create(f"/kazoo/progress/{job}", b"0", makepath=True)
+    client.LockingQueue("/kazoo/jobs").put(job.encode())
+
+
+def work(client: KazooClient) -> None:
+    jobs = client.LockingQueue("/kazoo/jobs")
+    job = jobs.get().decode()
+    client.set(f"/kazoo/progress/{job}", b"50")
+    print(f"working on {job}")
+    wait_for_enter()
+    client.set(f"/kazoo/progress/{job}", b"100")
+    jobs.consume()
+
+    print("done")
+
+
+def list_jobs(client: KazooClient) -> None:
+    for job in sorted(client.get_children("/kazoo/progress")):
+        percent, _stat = client.get(f"/kazoo/progress/{job}")
+        print(f"{job}: {percent.decode()}%")
+
+
+if __name__ == "__main__":
+    with connect() as client:
+        match sys.argv[1:]:
+            case ["assign", job]:
+                assign(client, job)
+            case ["work"]:
+                work(client)
+            case ["list"]:
+                list_jobs(client)
+            case _:
+                sys.exit("usage: assign JOB | work | list")

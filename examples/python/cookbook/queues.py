@@ -1,0 +1,34 @@
+"""Puts a mail into a queue, or sends the queued mails."""
+
+import sys
+
+from kazoo.client import KazooClient
+
+from common import connect, wait_for_enter
+
+
+def put(client: KazooClient, mail: str) -> None:
+    client.LockingQueue("/kazoo/mails").put(mail.encode())
+
+
+def take(client: KazooClient) -> None:
+    queue = client.LockingQueue("/kazoo/mails")
+    while True:
+        send(queue.get())
+        queue.consume()
+
+
+def send(mail: bytes) -> None:
+    print(f"sending {mail.decode()}")
+    wait_for_enter()
+
+
+if __name__ == "__main__":
+    with connect() as client:
+        match sys.argv[1:]:
+            case ["put", mail]:
+                put(client, mail)
+            case ["take"]:
+                take(client)
+            case _:
+                sys.exit("usage: put MAIL | take")
