@@ -3,8 +3,8 @@
 //! Every test kills a client and waits for its session to expire, so CI runs these tests only with
 //! `--full` or `--only cookbook`. `tutorial.rs` checks that the pages quote the programs.
 
+mod claims;
 mod programs;
-mod scenarios;
 mod shell;
 
 /// Declares the tests of each page: one for its shell blocks, and one for each pair of languages.
@@ -23,13 +23,14 @@ macro_rules! pages {
             fn $pair() -> anyhow::Result<()> {
                 let page = stringify!($page).replace('_', "-");
                 let (first, second) = super::programs::parse_pair(stringify!($pair))?;
-                super::scenarios::$page(&super::programs::Stage::new(page)?, first, second)
+                super::claims::$page(&super::programs::Stage::new(page)?, first, second)
             })*
         })*
 
         #[test]
         fn every_page_has_tests() -> anyhow::Result<()> {
-            let pathspecs = ["docs/cookbook/*.md", ":!*README.md", ":!*.zh-CN.md"];
+            let pathspecs =
+                ["docs/cookbook/*.md", ":!docs/cookbook/README.md", ":!docs/cookbook/*.zh-CN.md"];
             let mut pages = harness::workspace::files(&pathspecs)?;
             pages.sort();
 

@@ -26,7 +26,7 @@ fn cookbook_scripts(job: &mut Job) -> Result<()> {
     fs::create_dir_all(&folder)?;
 
     let mut shellcheck = program(&pins::SHELLCHECK)?;
-    for page in files(&["docs/cookbook/*.md", ":!*.zh-CN.md"])? {
+    for page in files(&["docs/cookbook/*.md", ":!docs/cookbook/*.zh-CN.md"])? {
         let script = folder.join(page.file_name().context("the page has no name")?);
         fs::write(&script, keep_shell_blocks(&fs::read_to_string(root().join(&page))?))?;
         shellcheck.arg(script);
