@@ -64,6 +64,27 @@ fn a_double_barrier_opens_although_ready_is_deleted_at_once() -> Result<()> {
 }
 
 #[test]
+fn a_heartbeat_does_not_undo_the_write_of_another_client() -> Result<()> {
+    run(async |mine, other| {
+        let member = Member::create(mine, "/workers", "a", b"").await?;
+        let _member = member.heartbeat(Duration::from_millis(1));
+        let client = other.client();
+
+        for status in (0..100).map(|number| number.to_string()) {
+            let written = client.set("/workers/a", status.as_bytes()).await?;
+
+            // The next version is that of a heartbeat.
+            let mut node = client.get("/workers/a").await?;
+            while node.stat.version == written.version {
+                node = client.get("/workers/a").await?;
+            }
+            expect("status", &node.data, &status.into_bytes())?;
+        }
+        Ok(())
+    })
+}
+
+#[test]
 fn elections_follow_priority() -> Result<()> {
     run(async |mine, _| elections(mine).await)
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rookeeper_client::{CreateError, Event, EventKind, ReadError, SetError};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use crate::error::{At, Error};
 use crate::internal::failures::Failures;
@@ -41,6 +41,7 @@ pub struct PersistentNode {
     path: String,
     data: Arc<watch::Sender<Vec<u8>>>,
     exists: watch::Receiver<bool>,
+    heartbeat: Arc<Notify>,
     pub(crate) failures: Failures,
     _task: Task,
 }
@@ -81,19 +82,24 @@ impl PersistentNode {
         let node_path = path.to_owned();
         let was_created = Arc::new(AtomicBool::new(first.is_some()));
         let failures = Failures::default();
+        let heartbeat = Arc::new(Notify::new());
+        let heartbeat_due = heartbeat.clone();
 
         let task = Task::with_each_session(sessions, &failures, move |session| {
             let node = first.take().filter(|node| node.belongs_to(&session));
             let node = node.map(|node| (node, initial.clone()));
-            let path = node_path.clone();
-            let exists_tx = exists_tx.clone();
-            let was_created = was_created.clone();
-            let node_task =
-                NodeTask { session, path, exists_tx, was_created, current: current.clone() };
+            let node_task = NodeTask {
+                session,
+                path: node_path.clone(),
+                exists_tx: exists_tx.clone(),
+                was_created: was_created.clone(),
+                current: current.clone(),
+                heartbeat_due: heartbeat_due.clone(),
+            };
             node_task.run(node, desired.clone())
         });
 
-        PersistentNode { path: path.to_owned(), data, exists, failures, _task: task }
+        PersistentNode { path: path.to_owned(), data, exists, heartbeat, failures, _task: task }
     }
 
     /// Returns the path of the znode.
@@ -109,7 +115,7 @@ impl PersistentNode {
 
     /// Rewrites the current data, as a heartbeat.
     pub(crate) fn touch(&self) {
-        self.data.send_modify(|_| {});
+        self.heartbeat.notify_one();
     }
 
     /// Returns the data that the znode is meant to hold.
@@ -179,6 +185,7 @@ struct NodeTask {
     was_created: Arc<AtomicBool>,
     /// The latest data, from this process or another client.
     current: Arc<watch::Sender<Vec<u8>>>,
+    heartbeat_due: Arc<Notify>,
 }
 
 impl NodeTask {
@@ -252,19 +259,30 @@ impl NodeTask {
         }
     }
 
+    /// Rewrites the data of one version. If another client has written since, its data must stay,
+    /// and monitors take its write for the heartbeat.
+    async fn send_heartbeat(&self, data: &[u8], version: i32) -> Result<(), Error> {
+        let NodeTask { session, path, .. } = self;
+        match session.with_retry(|| session.client.set(path, data).version(version)).await {
+            Err(SetError::BadVersion | SetError::NoNode) => Ok(()),
+            set => set.at(path).map(drop),
+        }
+    }
+
     /// Adopts data written by another client, unless a local change is pending.
-    fn adopt_data(&self, data: Vec<u8>, last: &mut Option<Vec<u8>>) {
+    fn adopt_data(&self, data: &[u8], last: &mut Option<Vec<u8>>) {
         self.current.send_if_modified(|current| {
-            if last.as_ref().is_some_and(|last| *current == *last && data != *last) {
-                current.clone_from(&data);
-                *last = Some(data);
+            if last.as_ref().is_some_and(|last| *current == *last && data != last) {
+                data.clone_into(current);
+                *last = Some(data.to_owned());
             }
             // The server already has this data, so do not trigger a write.
             false
         });
     }
 
-    /// Returns true when the znode is gone, or false when the desired data changes.
+    /// Returns true when the znode is gone, or false when the desired data changes. Sends the
+    /// heartbeats meanwhile.
     async fn wait_for_change(
         &self,
         own: &NamedEphemeral,
@@ -273,12 +291,13 @@ impl NodeTask {
     ) -> Result<bool, Error> {
         let NodeTask { session, path, .. } = self;
         loop {
-            let mut change = match session.with_retry(|| session.client.get_and_watch(path)).await {
+            let read = session.with_retry(|| session.client.get_and_watch(path)).await;
+            let (node, mut change) = match read {
                 Ok((node, change)) if own.owns(&node) => {
                     self.exists_tx
                         .send_if_modified(|exists_tx| !std::mem::replace(exists_tx, true));
-                    self.adopt_data(node.data, last);
-                    change
+                    self.adopt_data(&node.data, last);
+                    (node, change)
                 }
                 // Any znode at the path now belongs to another owner.
                 Ok(_) | Err(ReadError::NoNode) => return Ok(true),
@@ -299,6 +318,9 @@ impl NodeTask {
                     if changed.is_ok() {
                         return Ok(false);
                     }
+                }
+                () = self.heartbeat_due.notified() => {
+                    self.send_heartbeat(&node.data, node.stat.version).await?;
                 }
             }
         }
