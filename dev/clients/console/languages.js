@@ -9,7 +9,7 @@ const { Tab } = require("./harness.js");
 const KEPT = new Set(
   `rookeeper zookeeper english leader acl zxid czxid mzxid pzxid kib mib json yaml xml gzip zlib gbk utf ttl
    shift jis euc stat url lock curator kazoo spring cloud dubbo digest world anyone test app first super
-   gib tib fsync tls`.split(/\s+/),
+   gib tib fsync tls epoch recipes`.split(/\s+/),
 );
 
 /** @param {Context} context @param {string} locale */

@@ -114,7 +114,7 @@ export default {
     "cons 不在 4lw.commands.whitelist 中，无法列出其客户端",
   "the identities, byte rates, watches and paths of its clients are missing": "缺少其客户端的身份、流量、监听和路径",
   "the member list cannot be read, so other members may be missing": "无法读取成员列表，可能遗漏了其他成员",
-  "the server runs, but is starting or has no quorum": "服务器正在启动，或集群未达到法定人数",
+  "the server runs, but is starting or has no quorum": "服务器正在启动，或集群中可用的投票成员未达到半数以上",
   "it is quarantined, with newer data than the leader": "已被隔离，其数据比 Leader 新",
   "its data belongs to another ensemble, or lacks the id": "其数据属于另一个集群，或缺少集群 ID",
   "if server {id} has the data that you want, stop this member and run {command}":
@@ -163,7 +163,7 @@ export default {
   "it is empty, and waits for the data of server {id}": "没有数据，正在等待服务器 {id} 的数据",
   "it is empty, and waits until server {id} has loaded its data": "没有数据，正在等待服务器 {id} 加载完数据",
   "server {id} has other server.N lines": "服务器 {id} 的 server.N 配置不同",
-  "start a quorum of both lists, or make them equal": "请让两份列表都达到法定人数，或将它们改为一致",
+  "start a quorum of both lists, or make them equal": "请启动两份列表中各自半数以上的成员，或将它们改为一致",
   "the connection was closed without a response": "连接已关闭，未收到响应",
   "no response within {count} s": "{count} 秒内没有响应",
   "the port expects TLS, but this client sent plaintext; {Remedy}": "该端口要求 TLS，{Remedy}",

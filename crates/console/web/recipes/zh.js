@@ -11,7 +11,7 @@ export default {
   "Kind": "类型",
   "Scan": "扫描",
   "Continue": "继续",
-  "No recipes found": "未发现应用场景",
+  "No recipes found": "未发现 Recipes",
   "Locks, elections, queues, groups and services appear here while they have participants.":
     "锁、选举、队列、成员组和服务在有参与者时显示在这里。",
   "Scanning: {visited} of {found} znodes": "正在扫描：{visited} / {found} 个节点",

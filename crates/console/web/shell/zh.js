@@ -24,11 +24,11 @@ export default {
   "Cannot connect to ZooKeeper; retrying.": "无法连接 ZooKeeper，正在重试。",
   "The server requires authentication. Sign in to continue.": "服务器要求认证，请先登录。",
   "The server has no quorum and is in read-only mode. What is shown may be out of date.":
-    "集群未达到法定人数，服务器处于只读模式。显示的内容可能已过时。",
+    "集群中可用的投票成员未达到半数以上，服务器处于只读模式。显示的内容可能已过时。",
   "Cluster": "集群",
   "Tree": "节点树",
   "Search": "搜索",
-  "Recipes": "应用场景",
+  "Recipes": "Recipes",
   "Switch language": "切换语言",
   "The console closed your session. Sign in again.": "控制台已关闭你的会话，请重新登录。",
   "{problem}. Retrying.": "{problem}。正在重试。",
