@@ -136,3 +136,10 @@ mod commit_d6ddecb3 {
         semaphore services shared_value shards ttl_node
     }
 }
+
+#[path = "fixtures/29a49f18/api"]
+mod commit_29a49f18 {
+    #[rustfmt::skip]
+    #[allow(deprecated, clippy::all, reason = "written against the release")]
+    mod additions;
+}

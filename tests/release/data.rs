@@ -54,6 +54,14 @@ fixture_tests! {
     staged_keeping_old_files member_run_standalone standalone_with_limits member_with_lost_writes
 }
 
+fixture_tests! {
+    commit_29a49f18 = "29a49f18", "data", check_directory:
+    standalone_stopped standalone_killed member_stopped member_killed member_with_history
+    snapshot_gz snapshot_snappy separate_log_dir
+    staged_uncommitted staged_committed staged_log_installed staged_epoch_pending
+    staged_keeping_old_files member_run_standalone standalone_with_limits member_with_lost_writes
+}
+
 #[test]
 fn limits_lost_writes_quarantines_and_secure_ports_keep_their_effect() -> Result<()> {
     let check = |release| effects::check_all(&workspace::binary(), &fixtures(release));

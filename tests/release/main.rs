@@ -16,7 +16,8 @@ use anyhow::{Result, ensure};
 use harness::{Kind, Server, release};
 
 /// The commit of each release, which names its fixture folder.
-const RELEASES: [&str; 6] = ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3"];
+const RELEASES: [&str; 7] =
+    ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3", "29a49f18"];
 
 /// Limit on any single wait; wide, because tests run side by side on loaded machines.
 const TIMEOUT: Duration = Duration::from_secs(60);

@@ -11,8 +11,8 @@ use crate::process::{run, run_lines, run_quiet};
 use crate::{cargo, workspace};
 
 /// The commit of each release, oldest first.
-pub const RELEASES: [&str; 6] =
-    ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3"];
+pub const RELEASES: [&str; 7] =
+    ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3", "29a49f18"];
 
 /// The release from which the Debian package and the RPM are upgraded: 0.3.0.
 const PACKAGED_RELEASE: &str = "cddd42b3";

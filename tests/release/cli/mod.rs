@@ -52,6 +52,11 @@ fixture_tests! {
     cleanup exporter status
 }
 
+fixture_tests! {
+    commit_29a49f18 = "29a49f18", "cli", check_group:
+    cleanup cluster findings flags recipes server tls
+}
+
 /// Distances from a client port to the quorum and election ports of `rookeeper ensemble`.
 const PEER_PORT_OFFSETS: [u16; 2] = [707, 1707];
 
