@@ -64,6 +64,14 @@ fn a_double_barrier_opens_although_ready_is_deleted_at_once() -> Result<()> {
 }
 
 #[test]
+fn a_new_name_is_written_once() -> Result<()> {
+    run(async |mine, _| {
+        Names::new(mine, "/names").bind("db", &Target::default()).await?;
+        expect("version", &mine.client().get("/names/db").await?.stat.version, &0)
+    })
+}
+
+#[test]
 fn a_heartbeat_does_not_undo_the_write_of_another_client() -> Result<()> {
     run(async |mine, other| {
         let member = Member::create(mine, "/workers", "a", b"").await?;

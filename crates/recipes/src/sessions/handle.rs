@@ -167,8 +167,15 @@ impl SessionHandle {
     pub(crate) async fn write(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         loop {
             match self.with_retry(|| self.client.set(path, data)).await {
-                Err(SetError::NoNode) => self.create_if_absent(path, data).await?,
+                Err(SetError::NoNode) => {}
                 set => return set.at(path).map(drop),
+            }
+
+            match self.with_retry(|| self.create(path, data)).await {
+                // Another client was faster, so its data has to be replaced.
+                Err(CreateError::NodeExists) => {}
+                Err(CreateError::NoNode) => self.ensure(parent_of(path)).await?,
+                created => return created.at(path).map(drop),
             }
         }
     }
