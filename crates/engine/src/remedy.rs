@@ -88,7 +88,7 @@ fn explain_repair(repair: Repair) -> String {
         }
         Repair::Restore => format!(
             "or restore a backup, because no voter has znodes left; to start empty instead, stop \
-             this member and run `{ACCEPT}`"
+             this member, move any snapshots and logs out of its version-2, and run `{ACCEPT}`"
         ),
     }
 }

@@ -67,6 +67,46 @@ fn members_without_logs_serve_their_snapshots_after_the_printed_remedy() -> Resu
     ensemble.assert_same_tree(&[1, 2, 3])
 }
 
+#[test]
+fn members_with_damaged_logs_start_empty_after_the_printed_remedy() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    for id in ensemble.ids() {
+        create_logged(&mut ensemble, id, &format!("/damaged-{id}"))?;
+    }
+    for id in ensemble.ids() {
+        create_logged(&mut ensemble, id, &format!("/later-{id}"))?;
+    }
+    ensemble.kill_all()?;
+
+    for files in ensemble.servers.values().map(Server::files) {
+        for log in names(&files, "log.")?.iter().map(|name| files.join(name)) {
+            let mut bytes = fs::read(&log)?;
+            if let Some(at) = bytes.windows(10).position(|it| it == b"/damaged-1") {
+                bytes[at] ^= 1;
+                fs::write(log, bytes)?;
+            }
+        }
+    }
+    ensemble.respawn_all()?;
+
+    // While the damaged log is there, `accept-restored` alone changes nothing.
+    let (_, printed) = wait_for_status(&ensemble, "to start empty instead")?;
+    ensure!(printed.contains("move any snapshots and logs out of its version-2"), "{printed}");
+
+    ensemble.kill_all()?;
+    for id in ensemble.ids() {
+        let files = ensemble[id].files();
+        for name in [names(&files, "log.")?, names(&files, "snapshot.")?].concat() {
+            fs::rename(files.join(&name), ensemble[id].folder().join(name))?;
+        }
+        let output = rookeeper(&["recover", "accept-restored"], &ensemble[id])?;
+        ensure!(output.status.success(), "{output:?}");
+    }
+    ensemble.respawn_all()?;
+    ensure!(!ensemble.read(1)?.contains_key("/later-1"));
+    ensemble.assert_same_tree(&[1, 2, 3])
+}
+
 /// The followers are paused, so the leader logs all that its clients may have in flight.
 #[test]
 fn the_tail_of_deep_pipelines_raises_no_alarm() -> Result<()> {

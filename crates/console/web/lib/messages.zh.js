@@ -138,7 +138,8 @@ export default {
     "如需改用服务器 {id} 的数据，请停止该成员并运行 {command}",
   "or repair server {id} first, which has the most left": "或先修复剩余数据最多的服务器 {id}",
   "or restore a backup, because no voter has znodes left": "或从备份恢复，因为所有投票成员都已没有节点",
-  "to start empty instead, stop this member and run {command}": "如需从空数据启动，请停止该成员并运行 {command}",
+  "to start empty instead, stop this member, move any snapshots and logs out of its version-2, and run {command}":
+    "如需从空数据启动，请停止该成员，把快照和事务日志移出它的 version-2，再运行 {command}",
   "it has given up its transactions after zxid {zxid}, which the leader lacks":
     "已放弃 zxid {zxid} 之后的事务，Leader 没有这些事务",
   "it keeps them in version-2/replaced.*": "它们保存在 version-2/replaced.* 中",
