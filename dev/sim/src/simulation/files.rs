@@ -76,7 +76,8 @@ impl Simulation {
         }
     }
 
-    /// Notes whether a server that begins to serve was elected by members without data.
+    /// Notes whether a leader was elected by members without data. It records a fork before it
+    /// serves, so the alarm can also follow an epoch in which it never does.
     pub(super) fn record_empty_voters(&mut self, server: usize) {
         let process = self.hosts[server].process.as_ref();
         self.has_needed_empty_voter |= process.is_some_and(Process::may_lack_writes);

@@ -230,6 +230,8 @@ impl Simulation {
     }
 
     pub(super) fn run_effects(&mut self, server: usize) {
+        self.record_empty_voters(server);
+
         loop {
             let Some(process) = &mut self.hosts[server].process else { return };
             // A new leader proposes its held writes in the step in which it starts to lead.
@@ -379,7 +381,6 @@ impl Simulation {
         // The leader may have truncated what the server had recovered.
         files.recovered = files.recovered.min(last);
         (files.serving_since_us, files.is_short) = (Some(self.now_us), false);
-        self.record_empty_voters(server);
         self.check_restored_tree(server);
         self.check_served_tree(server, epoch);
         self.hosts[server].is_excluded = false;
