@@ -83,11 +83,16 @@ impl Simulation {
         self.has_needed_empty_voter |= process.is_some_and(Process::may_lack_writes);
     }
 
+    /// True if writes may have been lost, as far as the servers can tell.
+    pub(super) fn is_alarm_expected(&self) -> bool {
+        let has_restore = self.checker.is_restored || self.has_interrupted_restore();
+        self.loses_data || has_restore || self.has_needed_empty_voter
+    }
+
     /// Checks that no member with an intact disk makes `rookeeper status` report lost writes. That
     /// alarm outlasts restarts, so one look at the end finds it.
     pub(super) fn check_no_alarm(&self) -> Result<(), Violation> {
-        let has_restore = self.checker.is_restored || self.has_interrupted_restore();
-        if self.loses_data || has_restore || self.has_needed_empty_voter {
+        if self.is_alarm_expected() {
             return Ok(());
         }
 

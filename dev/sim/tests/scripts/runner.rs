@@ -78,6 +78,10 @@ impl ScriptRunner {
                 self.flood(client, count.parse().unwrap(), bytes.parse().unwrap(), us(ms))
             }
             ["reaped"] => assert_eq!(self.cluster().reaper_violation(), None),
+            ["alarm"] => {
+                let is_expected = self.cluster().is_alarm_expected();
+                self.output.push(if is_expected { "expected" } else { "not expected" }.into());
+            }
             ["unchecked"] => self.cluster().stop_checking(),
             ["transfer", from, to] => self.cluster().transfer_leadership(host(from), host(to)),
             ["partition" | "hold" | "heal" | "deliver", ..] => self.network(words),

@@ -340,6 +340,12 @@ impl ScriptedCluster {
         self.simulation.checker.check_reaped(&process.replica().tree, now).err()
     }
 
+    /// True if a random run would accept a report of lost writes after these events.
+    #[must_use]
+    pub fn is_alarm_expected(&self) -> bool {
+        self.simulation.is_alarm_expected()
+    }
+
     /// Turns the online checkers off. They know one history, so a script that creates a second one
     /// must state its expectations itself.
     pub fn stop_checking(&mut self) {
