@@ -155,11 +155,16 @@ fn accept_restored(config: &ServerConfig, directory: &DataDirectory) -> Outcome 
 }
 
 fn resync(config: &ServerConfig, directory: &DataDirectory) -> Outcome {
-    if !config.ensemble.as_ref().is_some_and(server::has_quorum_without_me) {
-        return Err(
-            "cannot resync: no quorum exists without this server; nothing was changed".into()
-        );
+    let refusal = "cannot resync: no quorum exists without this server; nothing was changed";
+    let ensemble = config.ensemble.as_ref().ok_or(refusal)?;
+
+    // `status` and the log advise this command to one of two voters too, so name the other way.
+    if !server::has_quorum_without_me(ensemble) {
+        let remedy = "to take another member's data, stop both, move this server's version-2 away, \
+                      and give it a copy of that member's";
+        return Err(format!("{refusal}; {remedy}").into());
     }
+
     let count = directory.archive_data()?;
     outln!("Renamed {count} files to replaced.*. Start the server; it gets the leader's data.");
     Ok(())

@@ -9,6 +9,8 @@ use harness::{JAVA, Kind, Settings, ours, wait_until};
 use rustix::process::Signal;
 use wire::CreateMode;
 
+use crate::identity::restores::{copy_data, rookeeper};
+
 /// The roles after the first election.
 const FOLLOWER: Id = 1;
 const LEADER: Id = 2;
@@ -170,5 +172,42 @@ fn authorizing_a_voter_that_is_behind_loses_writes_but_leaves_one_history() -> R
     let expected = [format!("by-{}", ensemble.leader()?), "shared".to_owned()];
     assert_eq!(names(&ensemble, FOLLOWER)?, expected);
     assert_eq!(names(&ensemble, LEADER)?, expected);
+    Ok(())
+}
+
+/// `status` advises `resync` here, which one of two voters cannot do.
+#[test]
+fn a_refused_resync_names_steps_that_end_the_quarantine() -> Result<()> {
+    let mut ensemble = start(&[Kind::rookeeper(), Kind::rookeeper()])?;
+    create(&ensemble, FOLLOWER, "/shared")?;
+    ensemble.kill(&[FOLLOWER, LEADER])?;
+
+    // Each start is a new epoch, so the follower ends up ahead of the leader's next one.
+    for (id, path) in [(LEADER, "/kept"), (FOLLOWER, "/a"), (FOLLOWER, "/b"), (FOLLOWER, "/c")] {
+        set_oracle(&ensemble, id, "1")?;
+        ensemble.respawn(&[id])?;
+        create(&ensemble, id, path)?;
+        ensemble.kill(&[id])?;
+        set_oracle(&ensemble, id, "0")?;
+    }
+
+    set_oracle(&ensemble, LEADER, "1")?;
+    ensemble.respawn(&[LEADER])?;
+    ensemble.wait_for_mode(LEADER, "leader")?;
+    ensemble.respawn(&[FOLLOWER])?;
+    ensemble[FOLLOWER].wait_for_log("`rookeeper recover resync zoo.cfg`")?;
+    ensemble.kill(&[FOLLOWER])?;
+
+    let refused = rookeeper(&["recover", "resync"], &ensemble[FOLLOWER])?;
+    let printed = String::from_utf8(refused.stderr)?;
+    assert_eq!(refused.status.code(), Some(1), "{printed}");
+    assert!(printed.contains("stop both, move this server's version-2 away"), "{printed}");
+
+    ensemble.kill(&[LEADER])?;
+    copy_data(&ensemble[LEADER].files(), &ensemble[FOLLOWER].files())?;
+    set_oracle(&ensemble, LEADER, "0")?;
+    ensemble.respawn(&[FOLLOWER, LEADER])?;
+    assert_eq!(names(&ensemble, FOLLOWER)?, ["kept", "shared"]);
+    assert_eq!(names(&ensemble, LEADER)?, ["kept", "shared"]);
     Ok(())
 }
