@@ -184,6 +184,15 @@ fn a_member_counts_only_what_is_committed_and_guesses_no_member() {
     workspace.expect(&unnamed, 1, "do not tell what is committed");
     let named = workspace.run(&format!("{unnamed} --at now --server {}", ensemble.addr(3)), 0);
     assert!(!named.stderr.contains("warning"), "{}", named.stderr);
+
+    // An archive of the other member would not know the client either.
+    let backup = format!("rookeeper backup --config {} backup.tar", config.display());
+    workspace.stdout(&format!("unset ROOKEEPER_SERVER; {backup}"));
+    let archived = "rookeeper history /a --archive backup.tar";
+    workspace.expect(archived, 0, "note: an archive does not record clients");
+    let joined = format!("{archived} --clients-from {}", ensemble[2].data_dir().display());
+    assert!(workspace.stdout(&joined).contains("127.0.0.1:"));
+
     ensemble.kill(&[2, 3]).unwrap();
     workspace.expect(&format!("{history} --timeout 1"), 1, "pass --no-sync");
     workspace.expect(&format!("{history} --no-sync"), 0, "never committed");

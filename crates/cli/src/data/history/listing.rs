@@ -63,10 +63,16 @@ pub(super) fn print(
     eprint_line(&format!("{count} {changes} {range}; time zone {}", zone_name()));
 
     if lacks_member {
-        eprint_line(
-            "note: a member knows only its own clients; for an unknown one, run this on each other \
-             member, or add them with --clients-from",
-        );
+        eprint_line(match source {
+            Source::Archive(_) => {
+                "note: an archive does not record clients; to name them, add each member with \
+                 --clients-from"
+            }
+            Source::Directory(_) | Source::Server(_) => {
+                "note: a member knows only its own clients; for an unknown one, run this on each \
+                 other member, or add them with --clients-from"
+            }
+        });
     }
     if !is_json {
         hints.print(listing.selection.depth, undo_options);
