@@ -11,6 +11,7 @@ const SEGMENT_DEPTH_MAX: usize = 4;
 /// The bit of an identifier that marks content made of elements.
 const CONSTRUCTED: u8 = 0x20;
 
+pub(crate) const BOOLEAN: u8 = 0x01;
 pub(crate) const SEQUENCE: u8 = 0x30;
 pub(crate) const EXPLICIT_0: u8 = 0xa0;
 pub(crate) const EXPLICIT_1: u8 = 0xa1;
@@ -100,6 +101,7 @@ impl<'a> Element<'a> {
         self.items().next()?.filter(|inner| inner.raw.len() == self.content.len())
     }
 
+    /// Decodes the element. `T` must not be `bool`: asn1-rs 0.7 panics if such an element is empty.
     pub(crate) fn decode<T: FromDer<'a>>(self) -> Option<T> {
         T::from_der(self.raw).ok().map(|parsed| parsed.1)
     }

@@ -6,15 +6,18 @@ use std::path::PathBuf;
 
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use rcgen::{
-    BasicConstraints, CertificateParams, CustomExtension, DnType, ExtendedKeyUsagePurpose,
-    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, CrlDistributionPoint,
+    CrlIssuingDistributionPoint, CrlScope, CustomExtension, DnType, ExtendedKeyUsagePurpose,
+    GeneralSubtree, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, NameConstraints,
+    RevokedCertParams, date_time_ymd,
 };
 use rustls::Connection;
 use tempfile::TempDir;
 use x509_parser::asn1_rs::Tag;
 
 use crate::certificate::name_text;
-use crate::der::encode;
+use crate::der::{Element, encode};
+use crate::verify::ocsp;
 use crate::{
     CertificateInfo, Context, Error, Purpose, Settings, Side, describe, fuzz, peer_subject,
 };
@@ -401,6 +404,76 @@ fn damaged_certificates_do_not_panic() {
             for parser in [fuzz::certificate, fuzz::jks, fuzz::ocsp, fuzz::pem] {
                 parser(&der);
             }
+        }
+    }
+}
+
+/// Encodes an element of any class.
+pub(crate) fn element(identifier: u8, content: &[u8]) -> Vec<u8> {
+    let mut encoded = encode(Tag::OctetString, content);
+    encoded[0] = identifier;
+    encoded
+}
+
+/// One copy of `whole` for each element in it, in which that element has no content. The lengths
+/// around it are right, which a random change of bytes rarely achieves.
+fn empty_each_element(whole: Element<'_>) -> Vec<Vec<u8>> {
+    let mut variants = vec![element(whole.identifier(), b"")];
+    let fields = whole.fields().unwrap_or_default();
+
+    for (at, field) in fields.iter().enumerate() {
+        for emptied in empty_each_element(*field) {
+            let mut parts: Vec<&[u8]> = fields.iter().map(|it| it.raw).collect();
+            parts[at] = &emptied;
+            variants.push(element(whole.identifier(), &parts.concat()));
+        }
+    }
+    variants
+}
+
+#[test]
+fn empty_elements_do_not_panic() {
+    let ca = Party::new("ca", None, |params| {
+        as_ca(params);
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        params.name_constraints = Some(NameConstraints {
+            permitted_subtrees: vec![GeneralSubtree::DnsName("localhost".into())],
+            excluded_subtrees: Vec::new(),
+        });
+    });
+    let leaf = Party::new("app", Some(&ca), |_| {});
+
+    let revoked = RevokedCertParams {
+        serial_number: 7.into(),
+        revocation_time: date_time_ymd(2020, 1, 1),
+        reason_code: None,
+        invalidity_date: None,
+    };
+    let crl = CertificateRevocationListParams {
+        this_update: date_time_ymd(2020, 1, 1),
+        next_update: date_time_ymd(2100, 1, 1),
+        crl_number: 1.into(),
+        issuing_distribution_point: Some(CrlIssuingDistributionPoint {
+            distribution_point: CrlDistributionPoint { uris: vec!["file:/crl".into()] },
+            scope: Some(CrlScope::UserCertsOnly),
+        }),
+        revoked_certs: vec![revoked],
+        key_identifier_method: KeyIdMethod::Sha256,
+    };
+    let crl = crl.signed_by(&ca.issuer).unwrap();
+    assert!(fuzz::crl(crl.der(), &ca.der));
+
+    let response = ocsp::tests::response(b"\x01\x01\x00\x04\x01a");
+    for whole in [&ca.der[..], crl.der(), &response] {
+        let variants = empty_each_element(Element::parse(whole).unwrap());
+        assert!(variants.len() > 30, "only {} elements", variants.len());
+
+        for der in variants {
+            fuzz::certificate(&der);
+            fuzz::path(&[&leaf.der[..], &der].concat(), &ca.der);
+            fuzz::crl(&der, &ca.der);
+            fuzz::ocsp(&der);
         }
     }
 }

@@ -53,9 +53,13 @@ pub(crate) fn ocsp_responses() -> Vec<Vec<u8>> {
     let (time, hash) = (element(0x18, &[b"20260101000000Z"]), element(4, &[&[1; 20]]));
     let algorithm = sequence(&[b"\x06\x05\x2b\x0e\x03\x02\x1a\x05\x00"]);
     let id = sequence(&[&algorithm, &hash, &hash, b"\x02\x01\x07"]);
-    let answer = sequence(&[&id, b"\x80\0", &time, &element(0xa0, &[&time])]);
-    let data = sequence(&[&element(0xa2, &[&hash]), &time, &sequence(&[&answer])]);
-    let basic = element(4, &[&sequence(&[&data, &algorithm, b"\x03\x02\0\x01"])]);
+    let extension = sequence(&[b"\x06\x02\x2a\x03", b"\x01\x01\0", &hash]);
+    let extensions = element(0xa1, &[&sequence(&[&extension])]);
+    let answer = sequence(&[&id, b"\x80\0", &time, &element(0xa0, &[&time]), &extensions]);
+
+    let data = sequence(&[&element(0xa2, &[&hash]), &time, &sequence(&[&answer]), &extensions]);
+    let responders = element(0xa0, &[&sequence(&[certificate().der()])]);
+    let basic = element(4, &[&sequence(&[&data, &algorithm, b"\x03\x02\0\x01", &responders])]);
     let body = sequence(&[b"\x06\x09\x2b\x06\x01\x05\x05\x07\x30\x01\x01", &basic]);
     vec![sequence(&[b"\x0a\x01\0", &element(0xa0, &[&body])])]
 }

@@ -8,7 +8,7 @@ use super::path::check_dates_and_extensions;
 use super::revocation::{CLOCK_SKEW, Query, Status};
 use super::signature;
 use crate::certificate;
-use crate::der::{EXPLICIT_0, EXPLICIT_1, Element, encode};
+use crate::der::{BOOLEAN, EXPLICIT_0, EXPLICIT_1, Element, encode};
 
 /// The `AlgorithmIdentifier` of SHA-1.
 const SHA1: &[u8] = b"\x30\x09\x06\x05\x2b\x0e\x03\x02\x1a\x05\x00";
@@ -136,7 +136,9 @@ fn parse_answer(answer: Element<'_>) -> Option<Answer<'_>> {
 fn refuse_critical_extensions(optional: &[Element<'_>]) -> Option<()> {
     for list in optional.iter().filter(|field| field.identifier() == EXPLICIT_1) {
         for extension in list.inner()?.fields()? {
-            if extension.fields()?.get(1)?.decode::<bool>() == Some(true) {
+            // The flag is optional, so this field may be the extension's value.
+            let flag = *extension.fields()?.get(1)?;
+            if flag.identifier() == BOOLEAN && flag.content != [0] {
                 return None;
             }
         }
@@ -146,4 +148,45 @@ fn refuse_critical_extensions(optional: &[Element<'_>]) -> Option<()> {
 
 fn parse_time(time: Element<'_>) -> Option<i64> {
     ASN1Time::from_der(time.raw).ok().map(|parsed| parsed.1.timestamp())
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::der::SEQUENCE;
+    use crate::tests::element;
+
+    /// A response with one answer. It and the answer have an extension, with these fields after the
+    /// extension's identifier.
+    pub(crate) fn response(extension_fields: &[u8]) -> Vec<u8> {
+        let sequence = |fields: &[&[u8]]| element(SEQUENCE, &fields.concat());
+        let extension = sequence(&[b"\x06\x02\x2a\x03", extension_fields]);
+        let extensions = element(EXPLICIT_1, &sequence(&[&extension]));
+
+        let time = encode(Tag::GeneralizedTime, b"20260101000000Z");
+        let hash = encode(Tag::OctetString, &[1; 20]);
+        let id = sequence(&[SHA1, &hash, &hash, b"\x02\x01\x07"]);
+        let answer = sequence(&[&id, &[GOOD, 0], &time, &element(EXPLICIT_0, &time), &extensions]);
+
+        let data = sequence(&[&element(0xa2, &hash), &time, &sequence(&[&answer]), &extensions]);
+        let basic = encode(Tag::OctetString, &sequence(&[&data, SHA1, b"\x03\x02\0\x01"]));
+        let body = sequence(&[b"\x06\x09\x2b\x06\x01\x05\x05\x07\x30\x01\x01", &basic]);
+        sequence(&[b"\x0a\x01\0", &element(EXPLICIT_0, &body)])
+    }
+
+    #[test]
+    fn an_extension_is_ignored_only_if_it_is_clearly_not_critical() {
+        let cases: [(&str, &[u8], bool); 6] = [
+            ("no flag", b"\x04\x01a", true),
+            ("false", b"\x01\x01\x00\x04\x01a", true),
+            ("true", b"\x01\x01\xff\x04\x01a", false),
+            ("true in BER", b"\x01\x01\x01\x04\x01a", false),
+            ("no flag, and an empty value", b"\x04\x00", true),
+            ("an empty flag", b"\x01\x00\x04\x01a", false),
+        ];
+
+        for (name, fields, is_accepted) in cases {
+            assert_eq!(parse_response(&response(fields)).is_some(), is_accepted, "{name}");
+        }
+    }
 }
