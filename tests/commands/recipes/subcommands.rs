@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use harness::bad_clients::json_with_hidden_nesting;
 use harness::client::Session;
 use harness::library::recipes::{block_on, eventually, expect, sessions, start};
 use harness::{ChildProcess, Runner, Server, retry, wait_until, workspace};
 use rookeeper_recipes::{LeaderSelector, Queue, ServiceInstance, ServiceType, Services};
 use rustix::process::Signal;
+use wire::CreateMode;
 
 /// Starts `rookeeper` with `arguments` against `server`.
 pub fn spawn(server: &Server, arguments: &[&str]) -> Result<ChildProcess> {
@@ -156,6 +158,40 @@ fn service_watch_prints_changes() -> Result<()> {
     program.signal(Signal::TERM)?;
     program.finish()?;
     watcher.wait_for_line("-\t10.0.0.5:80").map(drop)
+}
+
+/// Starts `service watch --json`, and registers an instance `a` with this payload as any client can.
+fn watch_payload(server: &Server, payload: &str) -> Result<ChildProcess> {
+    let watcher = spawn(server, &["service", "watch", "orders", "--json"])?;
+    let record =
+        format!(r#"{{"name":"orders","id":"a","serviceType":"STATIC","payload":{payload}}}"#);
+
+    let mut session = Session::open(server.addr(), 30_000)?;
+    session.create("/services", b"", CreateMode::Persistent)?;
+    session.create("/services/orders", b"", CreateMode::Persistent)?;
+    session.create("/services/orders/a", record.as_bytes(), CreateMode::Persistent)?;
+    Ok(watcher)
+}
+
+#[test]
+fn service_watch_survives_a_payload_with_hidden_nesting() -> Result<()> {
+    let server = start()?;
+    let mut watcher = watch_payload(&server, &json_with_hidden_nesting())?;
+
+    let _other = spawn(&server, &["service", "register", "orders", "10.0.0.5:80", "--id", "b"])?;
+
+    watcher.wait_for_line(r#""id":"b""#).map(drop)
+}
+
+#[test]
+fn service_watch_prints_an_instance_with_a_deep_payload() -> Result<()> {
+    let server = start()?;
+    let payload = "[".repeat(200) + &"]".repeat(200);
+
+    let line = watch_payload(&server, &payload)?.wait_for_line("registered")?;
+
+    ensure!(line.contains(r#""id":"a""#) && line.contains(&payload), "{line}");
+    Ok(())
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use harness::bad_clients::json_with_hidden_nesting;
 use harness::client::{Session, watch_body};
 use harness::http::Reply;
 use serde_json::{Value, json};
@@ -54,6 +55,18 @@ fn long_bodies_are_refused_before_they_are_read() -> Result<()> {
         }
         Ok(())
     })
+}
+
+#[test]
+fn hidden_nesting_is_refused_without_a_session() -> Result<()> {
+    let (server, console) = start_embedded("", None)?;
+    let body = json_with_hidden_nesting();
+
+    let reply = Tab::new(console, "localhost", "").send("status", body.len(), &body)?;
+
+    ensure!(reply.text().contains("the request is not JSON"), "{}", reply.text());
+    ensure!(server.four_letter("ruok")? == "imok");
+    Ok(())
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 
 use command::print_line;
 use rookeeper_recipes::{InstanceChange, ServiceInstance, ServiceType, Services, Strategy};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::child::run_or_wait;
 use super::context::{CommandContext, RecipeCommand};
@@ -189,8 +189,10 @@ impl Watch {
         if !self.printer.json {
             return print_line(&format!("{mark}\t{}", line(instance)));
         }
-        let record: Value = serde_json::from_str(&instance.to_json()).unwrap_or_default();
-        self.printer.print(&[], &json!({ "change": change, "instance": record }));
+
+        // The payload is another client's, and may be nested deeper than the parser allows.
+        let record = json_line(&instance.to_json());
+        print_line(&format!(r#"{{"change":"{change}","instance":{record}}}"#));
     }
 
     async fn run(&self, services: &Services) -> Outcome {

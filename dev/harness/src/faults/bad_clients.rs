@@ -42,3 +42,15 @@ pub fn connect_bad_client(server: SocketAddr, number: usize) -> io::Result<TcpSt
     let _ = stream.write_all(payload);
     Ok(stream)
 }
+
+/// About 85 kB of JSON that is one flat object, but that serde_json before 1.0.157 reads as 10,000
+/// nested lists. Its private key for raw values makes it parse a string as JSON, with a new limit.
+pub fn json_with_hidden_nesting() -> String {
+    let wrap = |json: &str| {
+        let escaped = json.replace('\\', r"\u005c").replace('"', r"\u0022");
+        format!(r#"{{"$serde_json::private::RawValue":"{escaped}"}}"#)
+    };
+    let (open, close) = ("[".repeat(125), "]".repeat(125));
+
+    (0..80).fold(wrap("0"), |inner, _| wrap(&format!("{open}{inner}{close}")))
+}
