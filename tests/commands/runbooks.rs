@@ -15,7 +15,7 @@ use harness::{ChildProcess, Settings, Workspace, ours};
 use rustix::net;
 use wire::CreateMode;
 
-use crate::ensemble::sessions_and_top::owner;
+use crate::commands::ensemble::sessions_and_top::owner;
 
 /// Three members without any setting of ours, and the script that goes to a follower's folder.
 fn unprepared() -> Result<(Workspace, Ensemble, String)> {

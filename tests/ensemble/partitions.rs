@@ -29,12 +29,12 @@ fn settings(folder: &Path) -> Settings {
 
 #[test]
 fn three_survive_that_packets_are_dropped() -> Result<()> {
-    check_on_hosts("partitions::three_survive_that_packets_are_dropped", 3, OF_THREE)
+    check_on_hosts(3, OF_THREE)
 }
 
 #[test]
 fn five_survive_that_packets_are_dropped() -> Result<()> {
-    check_on_hosts("partitions::five_survive_that_packets_are_dropped", 5, OF_FIVE)
+    check_on_hosts(5, OF_FIVE)
 }
 
 #[test]
@@ -62,8 +62,8 @@ fn check_with_proxy(servers: usize, partitions: &[Partition]) -> Result<()> {
     )
 }
 
-fn check_on_hosts(test: &str, servers: usize, partitions: &[Partition]) -> Result<()> {
-    Network::run_isolated(test, servers, |network| {
+fn check_on_hosts(servers: usize, partitions: &[Partition]) -> Result<()> {
+    Network::run_isolated(servers, |network| {
         let ensemble = Ensemble::of(&ours(servers)).settings(settings).network(network).start()?;
         check_partitions(ensemble, partitions.iter().collect(), &|links| network.block(links))
     })

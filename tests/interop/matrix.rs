@@ -419,7 +419,7 @@ fn the_matrix_page_lists_what_runs() -> Result<()> {
 
     let topologies = TOPOLOGIES.iter().map(|topology| format!("- {}\n", topology.what)).collect();
     let sections = [("releases", releases), ("topologies", topologies)];
-    check_sections("compatibility-matrix", &sections, "--test interop the_matrix_page")
+    check_sections("compatibility-matrix", &sections, "--test slow the_matrix_page")
 }
 
 /// Returns the full version of the jar that the tests run for `release`, such as 3.9.6.

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::{TIMEOUT, start_server};
+use crate::release::{TIMEOUT, start_server};
 
 /// Runs `example` against a new server, whose address it receives.
 fn run<T>(example: impl AsyncFnOnce(&str) -> Result<T>) -> Result<T> {

@@ -11,7 +11,7 @@ use harness::{Kind, Server, Settings, ports, release};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{RELEASES, fixtures};
+use crate::release::{RELEASES, fixtures};
 
 const UNKNOWN_KEY: &str = "madeUpKey";
 

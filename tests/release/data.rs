@@ -10,7 +10,7 @@ use harness::{Kind, Runner, Server, wait_until, workspace};
 use rookeeper_client::SessionId;
 use wire::{CreateMode, ErrorCode};
 
-use crate::{RELEASES, TIMEOUT, fixture_tests, fixtures, start_server};
+use crate::release::{RELEASES, TIMEOUT, fixture_tests, fixtures, start_server};
 
 fixture_tests! {
     commit_f674c75 = "f674c75", "data", check_directory:

@@ -5,7 +5,7 @@ use devtools::pins::JARS;
 use harness::process;
 use harness::{Kind, Release, Server, Workspace, class_path, java, javac};
 
-use crate::tls::support::{DEADLINE, Pki};
+use crate::security::tls::support::{DEADLINE, Pki};
 
 const NEWEST: Kind = Kind::Java(Release::V3_10);
 

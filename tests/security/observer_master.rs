@@ -10,7 +10,7 @@ use harness::ensemble::Ensemble;
 use harness::{Kind, Release, load, ports};
 use wire::{LearnerInfo, PacketKind, QuorumPacket, Record};
 
-use crate::tls::support::{Pki, wait_for_log};
+use crate::security::tls::support::{Pki, wait_for_log};
 
 const JAAS: &str = r#"
     QuorumServer { org.apache.zookeeper.server.auth.DigestLoginModule required user_member="secret"; };

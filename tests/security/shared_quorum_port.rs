@@ -7,8 +7,8 @@ use anyhow::Result;
 use harness::ensemble::Ensemble;
 use harness::ours;
 
-use crate::tls::quorum;
-use crate::tls::support::{LOCALHOST, Pki};
+use crate::security::tls::quorum;
+use crate::security::tls::support::{LOCALHOST, Pki};
 
 const JAAS: &str = r#"
     QuorumServer { org.apache.zookeeper.server.auth.DigestLoginModule required user_m="secret"; };

@@ -8,7 +8,7 @@ use harness::client::Session;
 use harness::{Kind, Release, Server, Settings, ports};
 use tempfile::tempdir;
 
-use crate::client::connections::check;
+use crate::security::client::connections::check;
 
 const PROVIDER: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 const MODULE: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";

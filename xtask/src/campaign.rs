@@ -34,7 +34,7 @@ struct Campaign {
 const CAMPAIGNS: &[Campaign] = &[
     Campaign {
         name: "differential",
-        suite: &[REAL, "--test", "interop", "differential::"],
+        suite: &[REAL, "--test", "slow", "interop::differential::"],
         variable: "ROOKEEPER_OPERATIONS",
         slice: 50_000,
         total: 1_000_000,
@@ -42,7 +42,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "files",
-        suite: &[REAL, "--test", "interop", "cross_open::"],
+        suite: &[REAL, "--test", "slow", "interop::cross_open::"],
         variable: "ROOKEEPER_ROUNDS",
         slice: 10,
         total: 100,
@@ -50,7 +50,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "crash",
-        suite: &[REAL, "--test", "server_slow", "disk::crash::"],
+        suite: &[REAL, "--test", "slow", "server::disk::crash::"],
         variable: "ROOKEEPER_KILLS",
         slice: 20,
         total: 1000,
@@ -58,7 +58,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "history",
-        suite: &[REAL, "--test", "ensemble_slow", "history::standalone_server_passes"],
+        suite: &[REAL, "--test", "slow", "ensemble::history::standalone_server_passes"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 1000,
@@ -66,7 +66,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "members",
-        suite: &[REAL, "--test", "ensemble_slow", "history::members::"],
+        suite: &[REAL, "--test", "slow", "ensemble::history::members::"],
         variable: "ROOKEEPER_ROUNDS",
         slice: 1,
         total: 13,
@@ -74,7 +74,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "soak",
-        suite: &[REAL, "--test", "ensemble_slow", "history::soak::"],
+        suite: &[REAL, "--test", "slow", "ensemble::history::soak::"],
         variable: "ROOKEEPER_MINUTES",
         slice: 60,
         total: 60,
@@ -82,7 +82,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "replacements",
-        suite: &[REAL, "--test", "ensemble_slow", "history::replacements::replacing_every_member"],
+        suite: &[REAL, "--test", "slow", "ensemble::history::replacements::replacing_every_member"],
         variable: "ROOKEEPER_MIXED_ROUNDS",
         slice: 5,
         total: 10,
@@ -90,7 +90,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "kills",
-        suite: &[REAL, "--test", "ensemble_slow", "servers_keep_acknowledged_writes_through_kills"],
+        suite: &[REAL, "--test", "slow", "servers_keep_acknowledged_writes_through_kills"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,
@@ -98,7 +98,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "partitions",
-        suite: &[REAL, "--test", "ensemble_slow", "packets_are_dropped"],
+        suite: &[REAL, "--test", "slow", "packets_are_dropped"],
         variable: "ROOKEEPER_PARTITIONS",
         slice: 1,
         total: 9,
@@ -106,7 +106,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "older-releases",
-        suite: &[REAL, "--test", "interop", "from_older_releases"],
+        suite: &[REAL, "--test", "slow", "from_older_releases"],
         variable: "ROOKEEPER_RELEASES",
         slice: 6,
         total: 6,
@@ -114,7 +114,7 @@ const CAMPAIGNS: &[Campaign] = &[
     },
     Campaign {
         name: "failovers",
-        suite: &[REAL, "--test", "ensemble_slow", "mixed_ensemble_keeps"],
+        suite: &[REAL, "--test", "slow", "mixed_ensemble_keeps"],
         variable: "ROOKEEPER_KILLS",
         slice: 50,
         total: 300,

@@ -14,6 +14,7 @@ pub mod ensemble;
 pub mod test_bed;
 
 pub mod acknowledgement;
+pub mod admin;
 pub mod configuration;
 pub mod container;
 pub mod differential;

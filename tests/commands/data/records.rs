@@ -17,7 +17,8 @@ fn writers_are_recorded_without_secrets_also_after_the_file_is_removed() -> Resu
     let wait = |name: &str| {
         wait_until(name, Duration::from_secs(30), || Ok(read().matches(name).count() == 2))
     };
-    let _connected = crate::ensemble::sessions_and_top::owner(server.addr(), "ann", 60_000)?;
+    let _connected =
+        crate::commands::ensemble::sessions_and_top::owner(server.addr(), "ann", 60_000)?;
     workspace.stdout(
         "rookeeper ls / --auth digest:reader:p
          printf 'create /a\\naddauth digest secret\\nset /a 0\\n' | rookeeper shell --auth digest:bob:secret",

@@ -4,8 +4,8 @@ use harness::Workspace;
 use harness::ensemble::Ensemble;
 use wire::CreateMode;
 
-use crate::subtrees::interruptions::run_disturbed;
-use crate::subtrees::space::open;
+use crate::commands::subtrees::interruptions::run_disturbed;
+use crate::commands::subtrees::space::open;
 
 /// With this line, ACLs apply to the undo.
 pub(crate) const NO_OPERATORS: &str = "rookeeper.localOperators=false";

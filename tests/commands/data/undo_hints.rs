@@ -2,7 +2,7 @@
 
 use harness::Workspace;
 
-use crate::subtrees::space::{create_all, open};
+use crate::commands::subtrees::space::{create_all, open};
 
 const HISTORY: &str = "rookeeper history / --recursive --config zoo.cfg";
 

@@ -1,6 +1,6 @@
 //! `doctor` names each question that got no answer.
 
-use crate::ensemble::unanswered::{Fixture, is_needed};
+use crate::commands::ensemble::unanswered::{Fixture, is_needed};
 
 #[test]
 fn doctor_ends_with_each_missing_answer() {

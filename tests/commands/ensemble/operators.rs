@@ -3,8 +3,8 @@
 use anyhow::Result;
 use harness::{Kind, Server, Settings, Workspace};
 
-use crate::common::tls_ports::create_stores;
-use crate::ensemble::sessions_and_top::owner;
+use crate::commands::common::tls_ports::create_stores;
+use crate::commands::ensemble::sessions_and_top::owner;
 
 const SESSIONS: &str = "rookeeper sessions --interval 0.1 --config zoo.cfg";
 

@@ -6,7 +6,7 @@ use harness::ensemble::{Change, Ensemble};
 use harness::{Server, Workspace, ours, slow_disk};
 use wire::{CreateMode, OpCode};
 
-use crate::ensemble::sessions_and_top::{guarded, owner};
+use crate::commands::ensemble::sessions_and_top::{guarded, owner};
 
 /// Waits for a line with `event`, and checks that it has all `parts`.
 #[track_caller]

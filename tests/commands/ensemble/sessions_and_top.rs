@@ -122,7 +122,7 @@ fn a_configured_server_answers_only_superusers() -> Result<()> {
     workspace.write("password", "a");
     let folder = workspace.folder.path();
     let settings = guarded(folder)
-        .line(crate::common::tls_ports::create_stores(&workspace))
+        .line(crate::commands::common::tls_ports::create_stores(&workspace))
         .line(format!("secureClientPort={secure}\nsecureClientPortAddress=127.0.0.1"))
         .line("skipACL=yes\nsuperUser=root\nX509AuthenticationProvider.superUser=CN=app")
         .property(format!("java.security.auth.login.config={}/jaas", folder.display()));

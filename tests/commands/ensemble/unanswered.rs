@@ -8,7 +8,7 @@ use harness::ensemble::{Ensemble, Id};
 use harness::faults::port_forwarder::PortForwarder;
 use harness::{Settings, Workspace, ours, ports};
 
-use crate::common::tls_ports::create_stores;
+use crate::commands::common::tls_ports::create_stores;
 
 /// A member, and a four-letter word or `session`.
 type Query = (Id, String);

@@ -5,7 +5,7 @@ use harness::Server;
 use harness::library::recipes::{block_on, expect, sessions, start};
 use serde_json::Value;
 
-use crate::recipes::subcommands::{HOLD, expect_output, run, spawn};
+use crate::commands::recipes::subcommands::{HOLD, expect_output, run, spawn};
 
 /// Creates the znode of a candidate that makes no check, as Curator does.
 fn add_candidate(server: &Server, prefix: &str, id: &str) -> Result<()> {

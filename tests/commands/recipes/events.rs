@@ -19,7 +19,7 @@ use harness::library::recipes::{expect, start};
 use harness::{ChildProcess, Runner, Server, Settings, ours, ports, wait_until, workspace};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::recipes::subcommands::run;
+use crate::commands::recipes::subcommands::run;
 
 const DEADLINE: Duration = Duration::from_secs(30);
 

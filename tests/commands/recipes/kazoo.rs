@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use harness::library::recipes::{expect, start};
 use harness::{Endpoint, ForeignClient};
 
-use crate::recipes::subcommands::{self, expect_output};
+use crate::commands::recipes::subcommands::{self, expect_output};
 
 #[test]
 fn the_commands_share_queues_and_counters() -> Result<()> {

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use harness::library::recipes::{expect, start};
 use harness::{ChildProcess, Runner, ports, workspace};
 
-use crate::recipes::subcommands::{HOLD, expect_output, run, spawn};
+use crate::commands::recipes::subcommands::{HOLD, expect_output, run, spawn};
 
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()

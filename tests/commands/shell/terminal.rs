@@ -9,7 +9,7 @@ use harness::{Server, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use wire::CreateMode;
 
-use crate::common::terminal::{TIMEOUT, Terminal};
+use crate::commands::common::terminal::{TIMEOUT, Terminal};
 
 /// Starts the shell and waits for its first prompt.
 fn open(server: &Server) -> Result<Terminal> {

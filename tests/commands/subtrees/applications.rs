@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use harness::Workspace;
 use serde_json::json;
 
-use crate::subtrees::space::{DATE_CHANGES, create_all, open};
+use crate::commands::subtrees::space::{DATE_CHANGES, create_all, open};
 
 const KAFKA: &str =
     "admin/delete_topics brokers/ids brokers/topics config/changes controller_epoch";

@@ -4,10 +4,10 @@ use harness::Workspace;
 use harness::faults::slow_disk::with_fsync_delay;
 use wire::CreateMode;
 
-use crate::data::undo::undo_after;
-use crate::runbooks::beside;
-use crate::subtrees::interruptions::run_disturbed;
-use crate::subtrees::space::{DATE_CHANGES, create_all, open};
+use crate::commands::data::undo::undo_after;
+use crate::commands::runbooks::beside;
+use crate::commands::subtrees::interruptions::run_disturbed;
+use crate::commands::subtrees::space::{DATE_CHANGES, create_all, open};
 
 /// Runs a cleanup, and returns the command that applies its undo.
 fn clean(here: &Workspace, find: &str) -> String {

@@ -10,7 +10,7 @@ use harness::faults::strace;
 use harness::{ChildProcess, JAVA, Kind, Release, Runner, Server, Settings, ours};
 use wire::CreateMode;
 
-use crate::shell::session::our_shell;
+use crate::commands::shell::session::our_shell;
 
 /// Runs lines that must all succeed, and returns stdout and stderr.
 fn run(server: &Server, lines: &str) -> Result<String> {
@@ -108,7 +108,7 @@ fn a_copy_says_that_it_cannot_keep_a_ttl() -> Result<()> {
 
 #[test]
 fn an_interrupted_export_leaves_a_whole_file() -> Result<()> {
-    let server = crate::shell::session::start()?;
+    let server = crate::commands::shell::session::start()?;
     let file = server.folder().join("export.json");
     run(&server, "create /a data")?;
     let new = our_shell(&server).args(["export", "/a"]).output()?.stdout;

@@ -30,17 +30,17 @@ const ACQUISITIONS_PER_ROUND: usize = 5;
 
 #[test]
 fn leaked_lock_parents_are_cleaned_up() -> Result<()> {
-    run("subtrees::leak::leaked_lock_parents_are_cleaned_up", &Kind::under_test())
+    run(&Kind::under_test())
 }
 
 #[test]
 fn leaked_lock_parents_are_cleaned_up_on_java() -> Result<()> {
-    run("subtrees::leak::leaked_lock_parents_are_cleaned_up_on_java", &JAVA)
+    run(&JAVA)
 }
 
 /// Dubbo listens on all addresses, so the test has a network of its own.
-fn run(name: &str, kind: &Kind) -> Result<()> {
-    Network::run_isolated(name, 1, |_| {
+fn run(kind: &Kind) -> Result<()> {
+    Network::run_isolated(1, |_| {
         ensure!(Command::new("ip").args(["link", "set", "lo", "up"]).status()?.success());
         let bed = TestBed::single(kind, Conditions::current(), settings)?;
         block_on(clean_up_beside_applications(&bed))

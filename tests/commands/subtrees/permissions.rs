@@ -4,7 +4,7 @@ use base::Prng;
 use harness::Workspace;
 use harness::workspace::by_tier;
 
-use crate::data::undo::undo_after;
+use crate::commands::data::undo::undo_after;
 
 /// The slash makes the option differ from the variable, so that an undo is no local operator.
 const AS_USER: &str = "--server $ROOKEEPER_SERVER/ --auth digest:user:p";

@@ -4,7 +4,7 @@ use harness::Workspace;
 use harness::runbook::documented;
 use wire::CreateMode;
 
-use crate::subtrees::space::{DATE_CHANGES, create_all, open};
+use crate::commands::subtrees::space::{DATE_CHANGES, create_all, open};
 
 const CLEAN: &str = "rookeeper find /m --subtrees --mtime +0s --delete";
 

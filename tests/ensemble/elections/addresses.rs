@@ -13,7 +13,7 @@ use harness::ensemble::{Ensemble, Id};
 use harness::network::Network;
 use harness::{Kind, Release, load, ours, ports};
 
-use crate::identity::restores::create;
+use crate::ensemble::identity::restores::create;
 
 fn shell(script: &str) -> Result<()> {
     ensure!(Command::new("sh").args(["-ec", script]).status()?.success(), "{script}");
@@ -40,86 +40,74 @@ const HOSTS: &str = "127.0.0.11 zoo1\n127.0.0.12 zoo2\n127.0.0.13 zoo3\n";
 
 #[test]
 fn a_leader_is_elected_while_names_do_not_resolve() -> Result<()> {
-    Network::run_isolated(
-        "elections::addresses::a_leader_is_elected_while_names_do_not_resolve",
-        0,
-        |_| {
-            shell("ip link set lo up")?;
-            let folder = tempfile::tempdir()?;
-            fs::write(folder.path().join("hosts"), HOSTS)?;
-            let mut ensemble = start_named(folder.path())?;
-            fs::write(folder.path().join("hosts"), "")?;
-            let members = ensemble.leader_first()?;
-            ensemble[members[0]].kill9()?;
-            ensemble.wait_for_write(members[1])
-        },
-    )
+    Network::run_isolated(0, |_| {
+        shell("ip link set lo up")?;
+        let folder = tempfile::tempdir()?;
+        fs::write(folder.path().join("hosts"), HOSTS)?;
+        let mut ensemble = start_named(folder.path())?;
+        fs::write(folder.path().join("hosts"), "")?;
+        let members = ensemble.leader_first()?;
+        ensemble[members[0]].kill9()?;
+        ensemble.wait_for_write(members[1])
+    })
 }
 
 #[test]
 fn an_ensemble_forms_while_its_ipv6_addresses_drop_packets() -> Result<()> {
-    Network::run_isolated(
-        "elections::addresses::an_ensemble_forms_while_its_ipv6_addresses_drop_packets",
-        0,
-        |_| {
-            // Packets for 2001:db8::11 to 13 go to a neighbor that does not exist.
-            shell(
+    Network::run_isolated(0, |_| {
+        // Packets for 2001:db8::11 to 13 go to a neighbor that does not exist.
+        shell(
             "ip link set lo up; ip link add near type veth peer name far
              ip link set near up; ip link set far up; ip address add 2001:db8::1/64 dev near nodad
              for n in 11 12 13; do ip neighbor add 2001:db8::$n lladdr 02:00:00:00:00:$n dev near; done",
         )?;
-            let folder = tempfile::tempdir()?;
-            let both = HOSTS.replace("127.0.0.", "2001:db8::") + HOSTS;
-            fs::write(folder.path().join("hosts"), both)?;
-            start_named(folder.path()).map(drop)
-        },
-    )
+        let folder = tempfile::tempdir()?;
+        let both = HOSTS.replace("127.0.0.", "2001:db8::") + HOSTS;
+        fs::write(folder.path().join("hosts"), both)?;
+        start_named(folder.path()).map(drop)
+    })
 }
 
 /// Apache ZooKeeper and Rookeeper share an ensemble, so each also parses the other's member list.
 #[test]
 fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
-    Network::run_isolated(
-        "elections::addresses::ipv6_addresses_are_read_and_written_as_java_does",
-        0,
-        |_| {
-            shell(
-                "ip link set lo up; ip address add fe80::2/64 dev lo nodad
+    Network::run_isolated(0, |_| {
+        shell(
+            "ip link set lo up; ip address add fe80::2/64 dev lo nodad
              echo 1 > /proc/sys/net/ipv6/bindv6only",
-            )?;
-            let (mut ensemble, first) = (Ensemble::of(&[]).start()?, ports::free(9));
-            let hosts =
-                [("0:0:0:0:0:0:0:1%lo", "::"), ("fe80::2%lo", "::ffff:127.0.0.1"), ("::1", "0::0")];
-            let port = |id: Id, n: u16| first + 3 * (id - 1) + n;
-            let lines: Vec<String> = (1..)
-                .zip(hosts)
-                .map(|(id, (peer, client))| {
-                    format!(
-                        "server.{id}=[{peer}]:{}:{};[{client}]:{}",
-                        port(id, 1),
-                        port(id, 2),
-                        port(id, 0)
-                    )
-                })
-                .collect();
-            let kinds = [Kind::under_test(), Kind::under_test(), Kind::Java(Release::V3_9)];
-            for (id, kind) in (1..).zip(kinds) {
-                let mut settings = load::settings(&ensemble.folder(id));
-                settings.port = Some(port(id, 0));
-                ensemble.add(id, kind, settings.line("clientPortAddress=0.0.0.0"), &lines)?;
-            }
-            let mut lists = Vec::new();
-            for member in 1..=3 {
-                ensemble.wait_for_write(member)?;
-                let mut session = Session::open(ensemble.addr(member), 30_000)?;
-                lists.push(String::from_utf8(
-                    session.get_data("/zookeeper/config", false)?.0.unwrap_or_default(),
-                )?);
-            }
-            ensure!(lists[0] == lists[2] && lists[1] == lists[2], "{lists:#?}");
-            Ok(())
-        },
-    )
+        )?;
+        let (mut ensemble, first) = (Ensemble::of(&[]).start()?, ports::free(9));
+        let hosts =
+            [("0:0:0:0:0:0:0:1%lo", "::"), ("fe80::2%lo", "::ffff:127.0.0.1"), ("::1", "0::0")];
+        let port = |id: Id, n: u16| first + 3 * (id - 1) + n;
+        let lines: Vec<String> = (1..)
+            .zip(hosts)
+            .map(|(id, (peer, client))| {
+                format!(
+                    "server.{id}=[{peer}]:{}:{};[{client}]:{}",
+                    port(id, 1),
+                    port(id, 2),
+                    port(id, 0)
+                )
+            })
+            .collect();
+        let kinds = [Kind::under_test(), Kind::under_test(), Kind::Java(Release::V3_9)];
+        for (id, kind) in (1..).zip(kinds) {
+            let mut settings = load::settings(&ensemble.folder(id));
+            settings.port = Some(port(id, 0));
+            ensemble.add(id, kind, settings.line("clientPortAddress=0.0.0.0"), &lines)?;
+        }
+        let mut lists = Vec::new();
+        for member in 1..=3 {
+            ensemble.wait_for_write(member)?;
+            let mut session = Session::open(ensemble.addr(member), 30_000)?;
+            lists.push(String::from_utf8(
+                session.get_data("/zookeeper/config", false)?.0.unwrap_or_default(),
+            )?);
+        }
+        ensure!(lists[0] == lists[2] && lists[1] == lists[2], "{lists:#?}");
+        Ok(())
+    })
 }
 
 #[test]

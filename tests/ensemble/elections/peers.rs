@@ -17,7 +17,7 @@ use harness::slow_disk::with_fsync_delay;
 use harness::{Kind, Server, Settings, ours, ports, wait_until, workspace};
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
 
-use crate::failover::kills::{ACKNOWLEDGED, WORKERS};
+use crate::ensemble::failover::kills::{ACKNOWLEDGED, WORKERS};
 
 /// Sends garbage, nothing, and other protocols to the quorum and election ports.
 #[test]
@@ -127,7 +127,7 @@ fn a_member_comes_back_under_its_name_with_another_address() -> Result<()> {
 #[test]
 fn a_call_is_given_up_after_cnx_timeout() -> Result<()> {
     const GIVEN_UP: &str = "connect timed out";
-    Network::run_isolated("elections::peers::a_call_is_given_up_after_cnx_timeout", 3, |network| {
+    Network::run_isolated(3, |network| {
         let limit = |id, it: Settings| {
             it.line(if id == 1 { "cnxTimeout=3600000" } else { "cnxTimeout=6000" })
         };

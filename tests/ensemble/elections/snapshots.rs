@@ -6,7 +6,7 @@ use harness::ensemble::Ensemble;
 use harness::ours;
 use wire::CreateMode;
 
-use crate::support::names;
+use crate::ensemble::support::names;
 
 /// The new leader continues with its in-memory tree, however large, without writing a snapshot
 /// first.

@@ -14,7 +14,7 @@ use rustix::process::Signal;
 use server::capture::{self, Message, MessageBody};
 use wire::CreateMode;
 
-use crate::failover::pipelines::check_connections_survive;
+use crate::ensemble::failover::pipelines::check_connections_survive;
 
 /// The member that observes three voters.
 const OBSERVER: Id = 4;

@@ -25,22 +25,16 @@ pub const ACKNOWLEDGED: usize = 1000;
 
 #[test]
 fn three_servers_keep_acknowledged_writes_through_kills() -> Result<()> {
-    check_kills_on_hosts(
-        "failover::kills::three_servers_keep_acknowledged_writes_through_kills",
-        &ours(3),
-    )
+    check_kills_on_hosts(&ours(3))
 }
 
 #[test]
 fn five_servers_keep_acknowledged_writes_through_kills() -> Result<()> {
-    check_kills_on_hosts(
-        "failover::kills::five_servers_keep_acknowledged_writes_through_kills",
-        &ours(5),
-    )
+    check_kills_on_hosts(&ours(5))
 }
 
-fn check_kills_on_hosts(test: &str, kinds: &[Kind]) -> Result<()> {
-    Network::run_isolated(test, kinds.len(), |network| {
+fn check_kills_on_hosts(kinds: &[Kind]) -> Result<()> {
+    Network::run_isolated(kinds.len(), |network| {
         check_kills(Ensemble::of(kinds).network(network).start()?, kinds, kills(KILLS)?)
     })
 }

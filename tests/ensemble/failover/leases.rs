@@ -14,7 +14,7 @@ use harness::slow_disk::{STALL_FILE, with_fsync_delay};
 use harness::{ours, ports, wait_until};
 use wire::{CreateMode, ErrorCode};
 
-use crate::failover::held_connections::settings;
+use crate::ensemble::failover::held_connections::settings;
 
 const SESSION_TIMEOUT_MS: u16 = 3000;
 

@@ -21,8 +21,8 @@ use procfs::process::Process;
 use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
 
-use crate::failover::kills::{ACKNOWLEDGED, WORKERS};
-use crate::support::names;
+use crate::ensemble::failover::kills::{ACKNOWLEDGED, WORKERS};
+use crate::ensemble::support::names;
 
 /// Disables syncing from the log, so a learner that is behind the in-memory history gets a
 /// snapshot.

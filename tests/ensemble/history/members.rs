@@ -15,8 +15,8 @@ use harness::{Server, Settings, load, ours};
 use rustix::process::Signal;
 use sim::history::History;
 
-use crate::history::socket_client::Workload;
-use crate::history::{
+use crate::ensemble::history::socket_client::Workload;
+use crate::ensemble::history::{
     check_history, read_history, run_clients, wait_for_replies, wait_until_all_served,
 };
 
@@ -31,20 +31,12 @@ enum Fault {
 
 #[test]
 fn three_servers_pass_history_checks_under_faults() -> Result<()> {
-    Network::run_isolated(
-        "history::members::three_servers_pass_history_checks_under_faults",
-        3,
-        |it| rounds(it, 3, OF_THREE),
-    )
+    Network::run_isolated(3, |it| rounds(it, 3, OF_THREE))
 }
 
 #[test]
 fn five_servers_pass_history_checks_under_faults() -> Result<()> {
-    Network::run_isolated(
-        "history::members::five_servers_pass_history_checks_under_faults",
-        5,
-        |it| rounds(it, 5, OF_FIVE),
-    )
+    Network::run_isolated(5, |it| rounds(it, 5, OF_FIVE))
 }
 
 /// Runs one round by default. `ROOKEEPER_ROUNDS` overrides that.

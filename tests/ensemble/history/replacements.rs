@@ -10,7 +10,9 @@ use session::Outcome;
 use sim::history::{History, SessionEvent, SessionHistory};
 use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn};
 
-use crate::history::{check_history, read_history, read_log, run_clients, wait_until_all_served};
+use crate::ensemble::history::{
+    check_history, read_history, read_log, run_clients, wait_until_all_served,
+};
 
 /// The successive member lists. The last has none of the first three servers.
 const LISTS: [&[Id]; 4] = [&[1], &[1, 2, 3], &[1, 2, 3, 4, 5], &[4, 5, 6]];

@@ -18,9 +18,9 @@ use rustix::process::Signal;
 use sim::history::History;
 use wire::{ErrorCode, Limits, LogEntry};
 
-use crate::history::footprint::{self, Footprint};
-use crate::history::socket_client::Workload;
-use crate::history::{
+use crate::ensemble::history::footprint::{self, Footprint};
+use crate::ensemble::history::socket_client::Workload;
+use crate::ensemble::history::{
     check_history, read_history, read_log, run_paced_clients, wait_for_replies,
     wait_until_all_served,
 };

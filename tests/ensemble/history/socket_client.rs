@@ -9,7 +9,7 @@ use session::Outcome;
 use sim::history::{SessionEvent, SessionHistory};
 use sim::{Client, ClientAction, ClientEvent, LinkId, SimClient};
 
-use crate::history::ANSWERS;
+use crate::ensemble::history::ANSWERS;
 
 /// Requests that each client keeps in flight.
 const DEPTH: usize = 64;

@@ -12,7 +12,7 @@ use harness::ensemble::{Ensemble, TIMEOUT};
 use harness::{JAVA, Kind, Runner, Server, Settings, ours, ports, wait_until};
 use wire::CreateMode;
 
-use crate::identity::restores::create;
+use crate::ensemble::identity::restores::create;
 
 /// Runs `rookeeper` in `folder`, and returns its stderr.
 fn run(folder: &Path, words: &str) -> Result<String> {

@@ -11,8 +11,8 @@ use harness::{JAVA, Kind, Runner, Server, load, ours, wait_until};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::identity::restores::{create, create_logged, rookeeper};
-use crate::support::names;
+use crate::ensemble::identity::restores::{create, create_logged, rookeeper};
+use crate::ensemble::support::names;
 
 /// Runs `rookeeper status` until its output contains `text`.
 fn wait_for_status(ensemble: &Ensemble, text: &str) -> Result<(Output, String)> {

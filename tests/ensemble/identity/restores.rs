@@ -12,7 +12,7 @@ use harness::ensemble::{Ensemble, Id, TIMEOUT};
 use harness::{Runner, Server, ours, wait_until};
 use wire::CreateMode;
 
-use crate::support::names;
+use crate::ensemble::support::names;
 
 const QUARANTINED: &str = "quarantined, so this server neither votes nor serves";
 

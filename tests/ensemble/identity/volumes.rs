@@ -10,8 +10,8 @@ use harness::strace::traced;
 use harness::{Kind, Server, Settings, load, ours, ports, wait_until};
 use wire::CreateMode;
 
-use crate::identity::restores::{copy_data, create, create_logged, rookeeper};
-use crate::support::names;
+use crate::ensemble::identity::restores::{copy_data, create, create_logged, rookeeper};
+use crate::ensemble::support::names;
 
 const STAYS_OUT: &str = "this server's data belongs to another ensemble, so it stays out";
 const IGNORED: &str = "ignoring a server whose data belongs to another ensemble";

@@ -14,9 +14,9 @@ use harness::ensemble::{Change, Ensemble, Id};
 use harness::{JAVA, Kind, Runner, workspace};
 use wire::CreateMode;
 
-use crate::identity::restores::copy_data;
-use crate::support::names;
-use crate::sync::given_up::routine_copies;
+use crate::ensemble::identity::restores::copy_data;
+use crate::ensemble::support::names;
+use crate::ensemble::sync::given_up::routine_copies;
 
 const STEPS_PER_WALK: usize = 12;
 

@@ -3,11 +3,10 @@
 use std::fs;
 
 use anyhow::Result;
+use harness::ensemble::Operator;
 use harness::ensemble::{Change, Ensemble, TIMEOUT};
 use harness::kdc::{Kdc, jaas_section};
 use harness::{Kind, Settings, wait_until};
-
-use crate::reconfig::cluster_command::Operator;
 
 /// Starts server 3 on another host than 1 and 2, which log `refusal` until it is added.
 fn is_admitted_once_added(

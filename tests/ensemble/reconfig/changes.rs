@@ -8,7 +8,7 @@ use harness::ensemble::{Change, Config, Ensemble, Id, Ports, TIMEOUT};
 use harness::{Kind, ours, wait_until};
 use wire::{CreateMode, ErrorCode};
 
-use crate::reconfig::support::{
+use crate::ensemble::reconfig::support::{
     assert_present, assert_settled, epoch, refusal, three, write_through,
 };
 

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use harness::ensemble::{Change, Config, Ensemble, Id};
 use harness::{JAVA, Kind};
 
-use crate::reconfig::support::{
+use crate::ensemble::reconfig::support::{
     NEXT, assert_present, assert_settled, leave_pending, start_three, write_through,
 };
 

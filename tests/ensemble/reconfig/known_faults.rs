@@ -15,7 +15,7 @@ use procfs::net::TcpState;
 use rustix::process::Signal;
 use wire::{Acl, CreateMode, ErrorCode, Perms, SetAclRequest, WriteRequest};
 
-use crate::reconfig::support::{
+use crate::ensemble::reconfig::support::{
     NEXT, assert_present, assert_settled, epoch, isolated, leave_pending, refusal, signal,
     start_three, three, three_of, write_through,
 };
@@ -209,30 +209,27 @@ const HOSTS: &str = "127.0.0.11 zoo1\n127.0.0.12 zoo2\n127.0.0.13 zoo3\n";
 
 #[test]
 fn fault_37_4708_a_leader_whose_name_resolves_anew_stays_the_leader() -> Result<()> {
-    isolated(
-        "reconfig::known_faults::fault_37_4708_a_leader_whose_name_resolves_anew_stays_the_leader",
-        || {
-            let (kind, hosts) = (Kind::rookeeper(), tempfile::NamedTempFile::new()?);
-            fs::write(&hosts, HOSTS)?;
-            let mut ensemble = with_hosts(hosts.path())?;
-            let lines = [1, 2, 3].map(|id| named(&ensemble, id));
-            start_three(&mut ensemble, [&kind; 3], |_| lines.to_vec())?;
-            let mut session = ensemble.session(1)?;
-            for text in [HOSTS.replace(".13", ".23"), String::new()] {
-                fs::write(&hosts, text)?;
-                Change::bulk(&lines).send(&mut session)?;
-                session.create("/n", b"", CreateMode::PersistentSequential)?;
-            }
-            assert_eq!(ensemble.leader()?, 3);
-            Ok(())
-        },
-    )
+    isolated(|| {
+        let (kind, hosts) = (Kind::rookeeper(), tempfile::NamedTempFile::new()?);
+        fs::write(&hosts, HOSTS)?;
+        let mut ensemble = with_hosts(hosts.path())?;
+        let lines = [1, 2, 3].map(|id| named(&ensemble, id));
+        start_three(&mut ensemble, [&kind; 3], |_| lines.to_vec())?;
+        let mut session = ensemble.session(1)?;
+        for text in [HOSTS.replace(".13", ".23"), String::new()] {
+            fs::write(&hosts, text)?;
+            Change::bulk(&lines).send(&mut session)?;
+            session.create("/n", b"", CreateMode::PersistentSequential)?;
+        }
+        assert_eq!(ensemble.leader()?, 3);
+        Ok(())
+    })
 }
 
 /// The joiner has the lowest id, so the others must dial it by its name.
 #[test]
 fn fault_37_a_joiner_is_added_before_its_name_resolves() -> Result<()> {
-    isolated("reconfig::known_faults::fault_37_a_joiner_is_added_before_its_name_resolves", || {
+    isolated(|| {
         let (kind, hosts) = (Kind::under_test(), tempfile::NamedTempFile::new()?);
         fs::write(&hosts, HOSTS.replace("zoo1", "other"))?;
         let mut ensemble = with_hosts(hosts.path())?;
@@ -248,7 +245,7 @@ fn fault_37_a_joiner_is_added_before_its_name_resolves() -> Result<()> {
 
 #[test]
 fn fault_37_a_wildcard_in_the_own_line_is_warned_about() -> Result<()> {
-    isolated("reconfig::known_faults::fault_37_a_wildcard_in_the_own_line_is_warned_about", || {
+    isolated(|| {
         let mut ensemble = Ensemble::dynamic(&[]).start()?;
         let mut lines = ensemble.voters(&[1, 2, 3]);
         lines[0] = lines[0].replacen("127.0.0.1", "0.0.0.0", 1);

@@ -7,7 +7,7 @@ use harness::client::Session;
 use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
 use harness::{Kind, wait_until};
 
-use crate::reconfig::support::{assert_present, assert_settled, write_through};
+use crate::ensemble::reconfig::support::{assert_present, assert_settled, write_through};
 
 /// The operator's first dynamic file, in `dataDir`.
 const DYNAMIC_FILE: &str = "data/zoo.cfg.dynamic";

@@ -4,14 +4,14 @@ use std::fs::File;
 use std::io::Read;
 
 use anyhow::Result;
+use harness::ensemble::Operator;
 use harness::ensemble::{Change, Ensemble, Ports, TIMEOUT};
 use harness::{JAVA, Kind, wait_until};
 use rustix::process::Signal;
 use wire::CreateMode;
 
-use crate::reconfig::changes::move_peer_ports;
-use crate::reconfig::cluster_command::Operator;
-use crate::reconfig::support::{
+use crate::ensemble::reconfig::changes::move_peer_ports;
+use crate::ensemble::reconfig::support::{
     assert_present, assert_settled, leave_pending, signal, three_of, write_through,
 };
 

@@ -6,7 +6,6 @@
 mod admission;
 mod changes;
 mod client;
-mod cluster_command;
 mod files;
 mod hand_over;
 mod known_faults;

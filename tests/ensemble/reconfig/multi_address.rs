@@ -43,33 +43,25 @@ fn ip(arguments: &str) -> Result<()> {
 /// The first address is missing at the start, then appears, and then the second loses all packets.
 #[test]
 fn members_move_to_the_address_that_works() -> Result<()> {
-    Network::run_isolated(
-        "reconfig::multi_address::members_move_to_the_address_that_works",
-        0,
-        |_| {
-            ip("link set lo up")?;
-            let mut ensemble = Ensemble::dynamic(&[])
-                .customize(|_, it| it.property(ENABLED).line("syncLimit=10"))
-                .start()?;
-            let lines = IDS.map(|id| line(&ensemble, id, ["10.0.0.1", "127.0.0.2"]));
-            IDS.iter().try_for_each(|id| ensemble.launch(*id, &Kind::under_test(), &lines))?;
-            ensemble.wait_until_serving(&IDS)?;
-            ip("address add 10.0.0.1/32 dev lo")?;
-            for id in IDS {
-                let first = (Ipv4Addr::new(10, 0, 0, 1), ensemble.ports[&id].election);
-                wait_until(
-                    "it listens on both",
-                    TIMEOUT,
-                    || Ok(TcpStream::connect(first).is_ok()),
-                )?;
-            }
-            // Rule 0 would deliver local packets before any other rule is read.
-            ip("rule add priority 2 lookup local")?;
-            ip("rule add priority 1 to 127.0.0.2 blackhole")?;
-            ip("rule del priority 0")?;
-            ensure!(TcpStream::connect(("127.0.0.2", ensemble.ports[&1].election)).is_err());
-            // A new session is a write, so each server reaches the leader again.
-            IDS.iter().try_for_each(|id| ensemble.session(*id).map(drop))
-        },
-    )
+    Network::run_isolated(0, |_| {
+        ip("link set lo up")?;
+        let mut ensemble = Ensemble::dynamic(&[])
+            .customize(|_, it| it.property(ENABLED).line("syncLimit=10"))
+            .start()?;
+        let lines = IDS.map(|id| line(&ensemble, id, ["10.0.0.1", "127.0.0.2"]));
+        IDS.iter().try_for_each(|id| ensemble.launch(*id, &Kind::under_test(), &lines))?;
+        ensemble.wait_until_serving(&IDS)?;
+        ip("address add 10.0.0.1/32 dev lo")?;
+        for id in IDS {
+            let first = (Ipv4Addr::new(10, 0, 0, 1), ensemble.ports[&id].election);
+            wait_until("it listens on both", TIMEOUT, || Ok(TcpStream::connect(first).is_ok()))?;
+        }
+        // Rule 0 would deliver local packets before any other rule is read.
+        ip("rule add priority 2 lookup local")?;
+        ip("rule add priority 1 to 127.0.0.2 blackhole")?;
+        ip("rule del priority 0")?;
+        ensure!(TcpStream::connect(("127.0.0.2", ensemble.ports[&1].election)).is_err());
+        // A new session is a write, so each server reaches the leader again.
+        IDS.iter().try_for_each(|id| ensemble.session(*id).map(drop))
+    })
 }

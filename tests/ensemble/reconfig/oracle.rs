@@ -9,7 +9,7 @@ use harness::{JAVA, Kind, Settings, ours, wait_until};
 use rustix::process::Signal;
 use wire::CreateMode;
 
-use crate::identity::restores::{copy_data, rookeeper};
+use crate::ensemble::identity::restores::{copy_data, rookeeper};
 
 /// The roles after the first election.
 const FOLLOWER: Id = 1;

@@ -10,7 +10,7 @@ use harness::Kind;
 use harness::ensemble::{Change, Config, Ensemble, Id, Ports};
 use rustix::process::Signal;
 
-use crate::reconfig::support::{
+use crate::ensemble::reconfig::support::{
     NEXT, assert_present, assert_settled, leave_pending, signal, three, three_of, write_through,
 };
 

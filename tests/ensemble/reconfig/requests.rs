@@ -10,7 +10,7 @@ use wire::ErrorCode::{
 };
 use wire::{CreateMode, ErrorCode, EventType, OpCode, Stat};
 
-use crate::reconfig::support::{isolated, leave_pending, refusal, signal};
+use crate::ensemble::reconfig::support::{isolated, leave_pending, refusal, signal};
 
 /// A request and its expected error. The request is `+joining`, `-leaving`, `=members` and
 /// `@version`, separated by ` & `. `{1}` and `{2}` stand for the lines of the running voters.
@@ -143,7 +143,7 @@ fn run_cases(kind: &Kind) -> Result<String> {
 
 #[test]
 fn requests_are_answered_as_java_answers_them() -> Result<()> {
-    isolated("reconfig::requests::requests_are_answered_as_java_answers_them", || {
+    isolated(|| {
         let (java, ours) = (run_cases(&JAVA)?, run_cases(&Kind::under_test())?);
         let pairs = java.lines().zip(ours.lines());
         let differing = pairs.filter(|(java, ours)| java != ours || java.contains("UNEXPECTED"));

@@ -5,7 +5,9 @@ use harness::ensemble::{Ensemble, Id, TIMEOUT};
 use harness::{Kind, Settings, ours, wait_until};
 use rustix::process::Signal;
 
-use crate::reconfig::support::{assert_present, disabled, signal, three_of, write_through};
+use crate::ensemble::reconfig::support::{
+    assert_present, disabled, signal, three_of, write_through,
+};
 
 const FIVE: [Id; 5] = [1, 2, 3, 4, 5];
 

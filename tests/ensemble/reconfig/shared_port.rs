@@ -5,7 +5,7 @@ use harness::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
 use harness::{JAVA, Kind, Release, Settings, Workspace, ours, ports, wait_until};
 use rustix::process::Signal;
 
-use crate::reconfig::support::write_through;
+use crate::ensemble::reconfig::support::write_through;
 
 /// Waits until exactly these running members listen on their quorum ports.
 fn wait_for_listeners(ensemble: &Ensemble, expected: &[Id]) -> Result<()> {

@@ -108,10 +108,10 @@ pub fn signal(ensemble: &mut Ensemble, ids: &[Id], signal: Signal) -> Result<()>
     ids.iter().try_for_each(|id| ensemble[*id].signal(signal))
 }
 
-/// Runs the test `name` in a network that has only the loopback device, so that no name lookup or
+/// Runs the test in a network that has only the loopback device, so that no name lookup or
 /// connection attempt leaves it.
-pub fn isolated(name: &str, test: impl FnOnce() -> Result<()>) -> Result<()> {
-    Network::run_isolated(name, 0, |_| {
+pub fn isolated(test: impl FnOnce() -> Result<()>) -> Result<()> {
+    Network::run_isolated(0, |_| {
         ensure!(Command::new("ip").args(["link", "set", "lo", "up"]).status()?.success());
         test()
     })

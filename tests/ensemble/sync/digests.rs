@@ -10,8 +10,8 @@ use harness::ensemble::{Ensemble, Id, TIMEOUT};
 use harness::{Kind, Release, Runner, Server, Settings, ours, retry};
 use rustix::process::Signal;
 
-use crate::identity::restores::{copy_data, create, create_logged, rookeeper};
-use crate::support::names;
+use crate::ensemble::identity::restores::{copy_data, create, create_logged, rookeeper};
+use crate::ensemble::support::names;
 
 /// Makes epoch 2 happen twice: member 3 has `/only-at-3` from the first time, and the others have
 /// `/acknowledged` from the second. `writes` gives the number of extra writes each time. All

@@ -9,8 +9,8 @@ use harness::ensemble::{Ensemble, Id};
 use harness::{JAVA, Kind, Server, Settings, ours};
 use wire::CreateMode;
 
-use crate::identity::restores::{create, create_logged, rookeeper};
-use crate::support::names;
+use crate::ensemble::identity::restores::{create, create_logged, rookeeper};
+use crate::ensemble::support::names;
 
 /// More than a member with [`snapshots_only`] keeps in memory.
 const WRITES_FOR_SNAPSHOT: usize = 510;

@@ -12,9 +12,9 @@ use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
 use harness::{JAVA, Kind, retry, workspace};
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::identity::restores::{create, create_logged};
-use crate::support::names;
-use crate::sync::given_up::{check_only_routine_copies, routine_copies};
+use crate::ensemble::identity::restores::{create, create_logged};
+use crate::ensemble::support::names;
+use crate::ensemble::sync::given_up::{check_only_routine_copies, routine_copies};
 
 /// The one member that runs Rookeeper.
 const OURS: Id = 1;

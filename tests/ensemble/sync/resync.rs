@@ -11,8 +11,8 @@ use harness::{Kind, Release, Server, ours, workspace};
 use tempfile::TempDir;
 use wire::CreateMode;
 
-use crate::failover::kills::WORKERS;
-use crate::support::names;
+use crate::ensemble::failover::kills::WORKERS;
+use crate::ensemble::support::names;
 
 /// Models a disk replacement.
 #[test]

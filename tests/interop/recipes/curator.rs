@@ -12,7 +12,7 @@ use rookeeper_recipes::{
     Semaphore, ServiceInstance, Services, Sessions, SharedValue, TtlNode,
 };
 
-use crate::recipes::sharing::{
+use crate::interop::recipes::sharing::{
     check_mutual_exclusion, check_read_write_lock, check_two_leases, count,
 };
 

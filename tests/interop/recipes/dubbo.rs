@@ -13,7 +13,7 @@ use harness::{
 /// Dubbo listens on all addresses, so the test has a network of its own.
 #[test]
 fn discovery_survives_a_leader_kill() -> Result<()> {
-    Network::run_isolated("recipes::dubbo::discovery_survives_a_leader_kill", 1, |_| {
+    Network::run_isolated(1, |_| {
         ensure!(Command::new("ip").args(["link", "set", "lo", "up"]).status()?.success());
         let folders = [tempfile::tempdir()?, tempfile::tempdir()?];
         // The console in this test has no SASL login.

@@ -8,7 +8,7 @@ use rookeeper_recipes::{
     ReadWriteLock, Semaphore, Sessions,
 };
 
-use crate::recipes::sharing::{
+use crate::interop::recipes::sharing::{
     check_mutual_exclusion, check_read_write_lock, check_two_leases, count,
 };
 

@@ -8,7 +8,7 @@ use harness::library::client::{self, Case, Fixture, is_full_run};
 use harness::test_bed::SECURITY;
 use harness::{Conditions, Failures, Kind, Release, workspace};
 
-use crate::client::examples;
+use crate::library::client::examples;
 
 macro_rules! define_table {
     ($($root:literal => $module:ident::$name:ident,)*) => {

@@ -13,7 +13,7 @@ use rustix::process::{
 };
 use tempfile::NamedTempFile;
 
-use crate::TIMEOUT;
+use crate::release::TIMEOUT;
 
 /// A started script. Dropping it kills its process group.
 pub struct Job {

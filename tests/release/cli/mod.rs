@@ -18,7 +18,7 @@ use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::{TIMEOUT, fixture_tests, fixtures, start_server};
+use crate::release::{TIMEOUT, fixture_tests, fixtures, start_server};
 use job::Job;
 
 fixture_tests! {

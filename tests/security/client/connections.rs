@@ -12,7 +12,7 @@ use rookeeper_client::{Client, ClientBuilder, ConnectError, Sasl, Tls};
 use rustix::process::Signal;
 use tempfile::tempdir;
 
-use crate::tls::support::{LOCALHOST, Pki, issue_and_revoke};
+use crate::security::tls::support::{LOCALHOST, Pki, issue_and_revoke};
 
 const DIGEST: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
 

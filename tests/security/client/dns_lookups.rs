@@ -13,9 +13,9 @@ use harness::{ChildProcess, Kind, Runner, Server, Settings, http, ours, ports};
 use rookeeper_client::{AddressError, Client, ConnectError, Security, State};
 use tempfile::tempdir;
 
-use crate::client::connections::{check, java_shell, with_sasl};
-use crate::client::name_server::{FAILING, NameServer, REFUSING, SILENT};
-use crate::tls::support::Pki;
+use crate::security::client::connections::{check, java_shell, with_sasl};
+use crate::security::client::name_server::{FAILING, NameServer, REFUSING, SILENT};
+use crate::security::tls::support::Pki;
 
 const NAME: &str = "_zk._tcp.svc.test";
 const SRV: &str = "dns-srv://_zk._tcp.svc.test";
@@ -78,8 +78,8 @@ impl Realm {
 }
 
 /// Both shells log in with these records, and with `first` as the first name server.
-fn check_login(test: &str, first: Option<&str>, records: &str) -> Result<()> {
-    NameServer::run(&format!("client::dns_lookups::{test}"), |dns| {
+fn check_login(first: Option<&str>, records: &str) -> Result<()> {
+    NameServer::run(|dns| {
         let realm = Realm::start("zookeeper/localhost")?;
         dns.set(&realm.records(records));
         dns.ask_first(first)?;
@@ -89,12 +89,12 @@ fn check_login(test: &str, first: Option<&str>, records: &str) -> Result<()> {
 
 #[test]
 fn a_wildcard_does_not_hide_a_kdc() -> Result<()> {
-    check_login("a_wildcard_does_not_hide_a_kdc", None, "UDP SRV PORT kdc.test")
+    check_login(None, "UDP SRV PORT kdc.test")
 }
 
 #[test]
 fn a_kdc_may_be_in_the_hosts_file() -> Result<()> {
-    NameServer::run("client::dns_lookups::a_kdc_may_be_in_the_hosts_file", |dns| {
+    NameServer::run(|dns| {
         let realm = Realm::start("zookeeper/localhost")?;
         dns.set(&realm.records("UDP SRV PORT in-hosts.test"));
         realm.check(&realm.server.addr().to_string(), "rookeeper shell LOGIN whoami => 0 app@")
@@ -104,7 +104,7 @@ fn a_kdc_may_be_in_the_hosts_file() -> Result<()> {
 #[test]
 fn a_failing_udp_name_leads_to_the_tcp_name() -> Result<()> {
     let records = "UDP SERVFAIL\nTCP SRV PORT in-hosts.test\nin-hosts.test A 127.0.0.1";
-    check_login("a_failing_udp_name_leads_to_the_tcp_name", None, records)
+    check_login(None, records)
 }
 
 #[test]
@@ -115,17 +115,17 @@ fn truncation_aliases_and_bad_targets_do_not_hide_a_kdc() -> Result<()> {
         UDP SRV PORT alias.test
         failing.test SERVFAIL
         alias.test CNAME kdc.test";
-    check_login("truncation_aliases_and_bad_targets_do_not_hide_a_kdc", None, records)
+    check_login(None, records)
 }
 
 #[test]
 fn a_silent_name_server_does_not_hide_a_kdc() -> Result<()> {
-    check_login("a_silent_name_server_does_not_hide_a_kdc", Some(SILENT), "UDP SRV PORT kdc.test")
+    check_login(Some(SILENT), "UDP SRV PORT kdc.test")
 }
 
 #[test]
 fn a_lookup_of_kdcs_gets_past_errors_or_names_them() -> Result<()> {
-    NameServer::run("client::dns_lookups::a_lookup_of_kdcs_gets_past_errors_or_names_them", |dns| {
+    NameServer::run(|dns| {
         let realm = Realm::start("zookeeper/localhost")?;
         for (first, records, expected) in [
             (Some(FAILING), "UDP SRV PORT kdc.test", "0 zookeeper"),
@@ -150,7 +150,7 @@ fn a_lookup_of_kdcs_gets_past_errors_or_names_them() -> Result<()> {
 /// C-236
 #[test]
 fn the_principal_has_the_name_of_the_target() -> Result<()> {
-    NameServer::run("client::dns_lookups::the_principal_has_the_name_of_the_target", |dns| {
+    NameServer::run(|dns| {
         let realm = Realm::start("zookeeper/zk.test")?;
         let address = realm.server.addr();
         dns.set(&realm.records(&format!("UDP SRV PORT kdc.test\n{}", records(&[address.port()]))));
@@ -171,7 +171,7 @@ fn the_principal_has_the_name_of_the_target() -> Result<()> {
 
 #[test]
 fn the_certificate_has_the_name_of_the_target() -> Result<()> {
-    NameServer::run("client::dns_lookups::the_certificate_has_the_name_of_the_target", |dns| {
+    NameServer::run(|dns| {
         let pki = Pki::new()?;
         let (settings, address) = pki.settings("ssl.clientAuth=none")?;
         pki.issue("server", "ca", "subjectAltName=DNS:zk.test")?;
@@ -189,7 +189,7 @@ fn the_certificate_has_the_name_of_the_target() -> Result<()> {
 
 #[test]
 fn every_command_takes_srv_records() -> Result<()> {
-    NameServer::run("client::dns_lookups::every_command_takes_srv_records", |dns| {
+    NameServer::run(|dns| {
         let (ensemble, folder) = (Ensemble::of(&ours(3)).start()?, tempdir()?);
         let ports = [1, 2, 3].map(|id| ensemble[id].addr().port());
 
@@ -232,7 +232,7 @@ fn every_command_takes_srv_records() -> Result<()> {
 
 #[test]
 fn a_wildcard_alias_does_not_hide_srv_records() -> Result<()> {
-    NameServer::run("client::dns_lookups::a_wildcard_alias_does_not_hide_srv_records", |dns| {
+    NameServer::run(|dns| {
         dns.set(&format!("*.wild.test CNAME elsewhere.test\n{}", records(&[7, 7])));
 
         let servers = Client::connect(SRV).find_servers()?;
@@ -243,7 +243,7 @@ fn a_wildcard_alias_does_not_hide_srv_records() -> Result<()> {
 
 #[test]
 fn the_console_follows_srv_records() -> Result<()> {
-    NameServer::run("client::dns_lookups::the_console_follows_srv_records", |dns| {
+    NameServer::run(|dns| {
         let server = Server::plain(Kind::rookeeper())?;
         let address = SocketAddr::from(([127, 0, 0, 1], ports::free(1)));
         let listen = address.to_string();
@@ -271,52 +271,49 @@ fn the_console_follows_srv_records() -> Result<()> {
 
 #[test]
 fn a_session_takes_new_records_when_it_needs_a_server() -> Result<()> {
-    NameServer::run(
-        "client::dns_lookups::a_session_takes_new_records_when_it_needs_a_server",
-        |dns| {
-            let mut ensemble = Ensemble::of(&ours(3)).start()?;
-            let (old, new) = (ensemble[1].addr().port(), ensemble[2].addr().port());
-            let runtime = tokio::runtime::Runtime::new()?;
-            let _entered = runtime.enter();
-            let builder = Client::connect(SRV).srv_refresh_interval(Duration::from_millis(20));
+    NameServer::run(|dns| {
+        let mut ensemble = Ensemble::of(&ours(3)).start()?;
+        let (old, new) = (ensemble[1].addr().port(), ensemble[2].addr().port());
+        let runtime = tokio::runtime::Runtime::new()?;
+        let _entered = runtime.enter();
+        let builder = Client::connect(SRV).srv_refresh_interval(Duration::from_millis(20));
 
-            // Without records, waiting for a session fails, and a client in the background keeps
-            // asking.
-            let error = runtime.block_on(builder.clone().into_future()).err();
-            ensure!(error == Some(ConnectError::Address(AddressError::NoSrvRecords(NAME.into()))));
-            let client = builder.start()?;
-            wait_until("the lookup fails", DEADLINE, || Ok(client.last_connect_error().is_some()))?;
+        // Without records, waiting for a session fails, and a client in the background keeps
+        // asking.
+        let error = runtime.block_on(builder.clone().into_future()).err();
+        ensure!(error == Some(ConnectError::Address(AddressError::NoSrvRecords(NAME.into()))));
+        let client = builder.start()?;
+        wait_until("the lookup fails", DEADLINE, || Ok(client.last_connect_error().is_some()))?;
 
-            let wait_for_server = |port: u16| {
-                let is_there = || Ok(client.connected_server().is_some_and(|it| it.port == port));
-                wait_until("the session is on that server", DEADLINE, is_there)
-            };
-            dns.set(&records(&[old]));
-            wait_for_server(old)?;
+        let wait_for_server = |port: u16| {
+            let is_there = || Ok(client.connected_server().is_some_and(|it| it.port == port));
+            wait_until("the session is on that server", DEADLINE, is_there)
+        };
+        dns.set(&records(&[old]));
+        wait_for_server(old)?;
 
-            for records in [records(&[new]), format!("{NAME} SERVFAIL"), records(&[])] {
-                dns.set(&records);
-                dns.wait_for_refresh(NAME)?;
-            }
-            let before = client.status();
-            ensure!(before.state == State::Connected && before.connections == 1, "{before:?}");
+        for records in [records(&[new]), format!("{NAME} SERVFAIL"), records(&[])] {
+            dns.set(&records);
+            dns.wait_for_refresh(NAME)?;
+        }
+        let before = client.status();
+        ensure!(before.state == State::Connected && before.connections == 1, "{before:?}");
 
-            // The list is now that of the last lookup that found records.
-            ensemble[1].kill9()?;
-            wait_for_server(new)?;
-            ensure!(client.status().session == before.session);
+        // The list is now that of the last lookup that found records.
+        ensemble[1].kill9()?;
+        wait_for_server(new)?;
+        ensure!(client.status().session == before.session);
 
-            let third = ensemble[3].addr().port();
-            dns.set(&format!("other.test SRV {third} localhost"));
-            client.update_servers("dns-srv://other.test")?;
-            wait_for_server(third)
-        },
-    )
+        let third = ensemble[3].addr().port();
+        dns.set(&format!("other.test SRV {third} localhost"));
+        client.update_servers("dns-srv://other.test")?;
+        wait_for_server(third)
+    })
 }
 
 #[test]
 fn a_lookup_may_outlast_a_connection_attempt() -> Result<()> {
-    NameServer::run("client::dns_lookups::a_lookup_may_outlast_a_connection_attempt", |dns| {
+    NameServer::run(|dns| {
         let server = Server::plain(Kind::rookeeper())?;
         dns.set("zk.test A 127.0.0.1");
         dns.ask_first(Some(SILENT))?;
@@ -332,7 +329,7 @@ fn a_lookup_may_outlast_a_connection_attempt() -> Result<()> {
 /// C-236
 #[test]
 fn addresses_are_shuffled_unless_that_is_off() -> Result<()> {
-    NameServer::run("client::dns_lookups::addresses_are_shuffled_unless_that_is_off", |dns| {
+    NameServer::run(|dns| {
         dns.set("zk.test A 127.0.0.1\nzk.test A 127.0.0.5");
         let runtime = tokio::runtime::Runtime::new()?;
         let _entered = runtime.enter();

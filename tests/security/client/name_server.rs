@@ -42,9 +42,9 @@ pub struct NameServer {
 }
 
 impl NameServer {
-    /// Runs the test with this full name in namespaces that no query can leave.
-    pub fn run(name: &str, test: impl FnOnce(&NameServer) -> Result<()>) -> Result<()> {
-        Network::run_with_own_mounts(name, || test(&NameServer::start()?))
+    /// Runs the test in namespaces that no query can leave.
+    pub fn run(test: impl FnOnce(&NameServer) -> Result<()>) -> Result<()> {
+        Network::run_with_own_mounts(|| test(&NameServer::start()?))
     }
 
     fn start() -> Result<NameServer> {

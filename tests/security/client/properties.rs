@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use harness::{Kind, Server};
 
-use crate::client::connections::{check, java_shell};
-use crate::tls::support::Pki;
+use crate::security::client::connections::{check, java_shell};
+use crate::security::tls::support::Pki;
 
 #[test]
 fn the_client_key_store_is_the_identity_unless_an_option_names_one() -> Result<()> {

@@ -11,7 +11,7 @@ use harness::kdc::{Kdc, REALM, jaas_section};
 use harness::{Kind, Release, Server, Settings, java, ports};
 use tempfile::tempdir;
 
-use crate::client::connections::check;
+use crate::security::client::connections::check;
 
 const SERVICE: &str = "zookeeper/zk.other.test";
 const OTHER_REALM: &str = "OTHER.TEST";

@@ -16,7 +16,7 @@ use harness::{ChildProcess, Kind, Release, Server, Settings, java, javac, load, 
 use tempfile::tempdir;
 use wire::{CreateMode, ErrorCode, OpCode};
 
-use crate::tls::support::{Pki, connect};
+use crate::security::tls::support::{Pki, connect};
 
 const PROVIDER: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider";
 const MODULE: &str = "org.apache.zookeeper.server.auth.DigestLoginModule required";
@@ -305,8 +305,12 @@ fn doctor_tries_a_ticket_from_the_kdc_on_the_keytab() -> Result<()> {
         harness::ports::free(1)
     );
     let expect = |result: &str| {
-        crate::client::connections::check(folder.path(), "", &format!("{doctor} => {result}"))
-            .map(drop)
+        crate::security::client::connections::check(
+            folder.path(),
+            "",
+            &format!("{doctor} => {result}"),
+        )
+        .map(drop)
     };
 
     // The KDC encrypts tickets with the first key. The keytab has only that of the same password

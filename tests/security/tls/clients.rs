@@ -12,7 +12,7 @@ use harness::client::{Session, create_body, watch_body};
 use harness::{Kind, Release, Runner, Server, four_letter_word, java, javac, process, wait_until};
 use wire::{CreateMode, OpCode};
 
-use crate::tls::support::{
+use crate::security::tls::support::{
     DEADLINE, LOCALHOST, NEW_KEY, PASSWORD, Pki, Stream, connect, wait_for_log, word,
 };
 

@@ -15,7 +15,7 @@ use harness::{ChildProcess, Release, java, javac, process, workspace};
 use tls::rustls::StreamOwned;
 use tls::{Context, Purpose, Settings};
 
-use crate::tls::support::{Pki, listen};
+use crate::security::tls::support::{Pki, listen};
 
 const DEADLINE: Duration = Duration::from_secs(120);
 

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use harness::{JAVA, Kind, ours, wait_until};
 
 use super::ok_to_stop::Members;
-use crate::tls::support::{DEADLINE, LOCALHOST, Pki};
+use crate::security::tls::support::{DEADLINE, LOCALHOST, Pki};
 
 #[test]
 fn a_bad_renewal_is_found_without_a_question_and_named_after_the_election() -> Result<()> {

@@ -12,7 +12,9 @@ use harness::{Server, wait_until};
 use tls::Context;
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::tls::support::{DEADLINE, Pki, Stream, connect, issue_and_revoke, wait_for_log, word};
+use crate::security::tls::support::{
+    DEADLINE, Pki, Stream, connect, issue_and_revoke, wait_for_log, word,
+};
 
 const CRL_BYTES_MAX: u64 = 16 << 20;
 const LIMIT_MIB: u64 = 64;

@@ -9,7 +9,7 @@ use harness::small_disk::SmallDisk;
 use harness::{JAVA, Kind, Outcome, Runner, Settings, ours, wait_until};
 use rustix::process::Signal;
 
-use crate::tls::support::{DEADLINE, LOCALHOST, Pki};
+use crate::security::tls::support::{DEADLINE, LOCALHOST, Pki};
 
 /// Three members, each with its own key store `N.pem` and trust store `N.trust`.
 pub(super) struct Members {

@@ -12,8 +12,8 @@ use harness::ours;
 use simple_dns::rdata::{PTR, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, ResourceRecord, TYPE};
 
-use crate::tls::quorum::{respawn, settings};
-use crate::tls::support::{Pki, wait_for_log};
+use crate::security::tls::quorum::{respawn, settings};
+use crate::security::tls::support::{Pki, wait_for_log};
 
 /// The PTR names of 127.0.0.1, in their order. The second one does not resolve back.
 const NAMES: [&str; 3] = ["service.test", "forged.test", "member.test"];
@@ -60,7 +60,7 @@ fn start_name_server(folder: &Path) -> Result<Vec<String>> {
 
 #[test]
 fn any_name_counts_that_resolves_back() -> Result<()> {
-    Network::run_isolated("tls::pointer_names::any_name_counts_that_resolves_back", 0, |_| {
+    Network::run_isolated(0, |_| {
         let pki = Pki::new()?;
         pki.issue("member", "ca", "subjectAltName=DNS:member.test")?;
         pki.issue("forged", "ca", "subjectAltName=DNS:forged.test")?;

@@ -7,7 +7,7 @@ use harness::client::{Connection, Session};
 use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
 use harness::{Kind, Release, Settings, Workspace, ports, retry, wait_until};
 
-use crate::tls::support::{LOCALHOST, Pki, connect, word};
+use crate::security::tls::support::{LOCALHOST, Pki, connect, word};
 
 const STORES: &str =
     "ssl.keyStore.location=@server.pem ssl.trustStore.location=@ca.crt ssl.trustStore.type=PEM";

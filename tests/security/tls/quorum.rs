@@ -10,7 +10,7 @@ use harness::load::{self, Load};
 use harness::{Kind, Release, Server, Settings, workspace};
 use wire::CreateMode;
 
-use crate::tls::support::{LOCALHOST, Pki, wait_for_log, word};
+use crate::security::tls::support::{LOCALHOST, Pki, wait_for_log, word};
 
 /// Writes that are acknowledged before each server is replaced.
 const ACKNOWLEDGED: usize = 100;

@@ -6,8 +6,8 @@ use anyhow::{Context, Result, ensure};
 use harness::ensemble::Ensemble;
 use harness::{JAVA, Kind, Release, Server, Workspace, ports, wait_until};
 
-use crate::tls::quorum::{respawn, settings};
-use crate::tls::support::{DEADLINE, LOCALHOST, Pki, connect, wait_for_log, word};
+use crate::security::tls::quorum::{respawn, settings};
+use crate::security::tls::support::{DEADLINE, LOCALHOST, Pki, connect, wait_for_log, word};
 
 const NEWEST: Kind = Kind::Java(Release::V3_10);
 

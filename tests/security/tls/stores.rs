@@ -7,7 +7,7 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::tls::support::{
+use crate::security::tls::support::{
     LOCALHOST, NEW_KEY, PASSWORD, Pki, issue_and_revoke, listen, wait_for_log, word,
 };
 

@@ -1,11 +1,10 @@
 //! Who may run admin commands where the client port enforces authentication (C-180).
 
 use anyhow::{Result, ensure};
+use harness::admin::{command, request, set_acl, settings, start};
 use harness::client::Session;
 use harness::{Kind, Server};
 use wire::{Acl, Id, Perms};
-
-use crate::admin::support::{command, request, set_acl, settings, start};
 
 const UNLIMITED: &str = "admin.rateLimiterIntervalInMS=0";
 

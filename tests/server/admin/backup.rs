@@ -4,15 +4,14 @@ use std::fs;
 use std::io::Write;
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{
+    DEADLINE, SUPER, command, connect_admin, request, settings, start, start_ensemble,
+};
 use harness::client::{Session, encoded};
 use harness::ensemble::Ensemble;
 use harness::http::Reply;
 use harness::{JAVA, Kind, Server, Settings, wait_until};
 use wire::{Acl, CreateMode, Id, OpCode, Perms, SetAclRequest};
-
-use crate::admin::support::{
-    DEADLINE, SUPER, command, connect_admin, request, settings, start, start_ensemble,
-};
 
 const UNLIMITED: &str = "admin.rateLimiterIntervalInMS=0";
 

@@ -3,14 +3,11 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
+use harness::admin::{DEADLINE, SUPER, command, is_new_in_3_10, request, start, start_ensemble};
 use harness::client::Session;
 use harness::{JAVA, Kind, Server, wait_until};
 use serde_json::{Value, json};
 use wire::CreateMode;
-
-use crate::admin::support::{
-    DEADLINE, SUPER, command, is_new_in_3_10, request, start, start_ensemble,
-};
 
 /// The names and aliases of the commands that need no authentication, and some mistakes. The resets
 /// come last.

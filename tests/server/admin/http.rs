@@ -3,14 +3,13 @@
 use std::io::{Read, Write};
 
 use anyhow::{Result, ensure};
+use harness::admin::{DEADLINE, SUPER, command, connect_admin, settings, start};
 use harness::client::Session;
 use harness::http::Reply;
 use harness::{Kind, Runner, Server, process, wait_until};
 use tls::rustls::StreamOwned;
 use tls::{Context, Purpose};
 use wire::CreateMode;
-
-use crate::admin::support::{DEADLINE, SUPER, command, connect_admin, settings, start};
 
 pub const CA: &str = "certs/ca.pem";
 pub const KEY: &str = "certs/member-localhost.pem";

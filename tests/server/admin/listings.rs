@@ -5,11 +5,11 @@ use std::net::Shutdown;
 
 use anyhow::{Result, ensure};
 use harness::Kind;
+use harness::admin::{call_all, command, connect, create_children, start};
 use harness::client::{create_body, encoded, watch_body};
 use wire::{CreateMode, MultiHeader, OpCode};
 
-use crate::admin::support::{call_all, command, connect, create_children, start};
-use crate::memory::large_results::open;
+use crate::server::memory::large_results::open;
 
 #[test]
 fn long_lists_are_complete_and_omit_a_closed_connection() -> Result<()> {

@@ -3,9 +3,8 @@
 use std::net::TcpListener;
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{DEADLINE, address, command, connect, get, prometheus_lines, settings};
 use harness::{ChildProcess, Kind, Runner, Server, ports, wait_until};
-
-use crate::admin::support::{DEADLINE, address, command, connect, get, prometheus_lines, settings};
 
 /// C-107
 #[test]

@@ -6,7 +6,7 @@ use harness::client::{encoded, watch_body};
 use harness::four_letter_word;
 use wire::{AddWatchMode, AddWatchRequest, CreateMode, OpCode};
 
-use crate::known_faults::{Fixture, open};
+use crate::server::known_faults::{Fixture, open};
 
 const WORDS: [&str; 17] = [
     "conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok", "srst",

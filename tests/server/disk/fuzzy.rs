@@ -10,8 +10,8 @@ use wire::{
     Acl, DeleteRequest, DeleteTxn, OpCode, Perms, SetAclRequest, SetDataRequest, Txn, WriteRequest,
 };
 
-use crate::disk::txn_history::{History, State};
-use crate::known_faults::{Fixture, create, digest, open};
+use crate::server::disk::txn_history::{History, State};
+use crate::server::known_faults::{Fixture, create, digest, open};
 
 const STAYS: SessionId = SessionId(0x0100_0000_0000_0001);
 const GOES: SessionId = SessionId(0x0100_0000_0000_0002);

@@ -7,7 +7,7 @@ use harness::fixtures::{LOG_HEADER, Snapshot, create, created, entry, log};
 use storage::{DataDirectory, DirectoryOptions};
 use wire::{CreateMode, Txn};
 
-use crate::known_faults::{Fixture, open};
+use crate::server::known_faults::{Fixture, open};
 
 /// Asserts that the start fails, and that the message names `file` and contains `words`, such as a
 /// zxid and the recovery label.

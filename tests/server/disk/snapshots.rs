@@ -6,7 +6,7 @@ use harness::fixtures::{Node, Snapshot, create, log};
 use harness::{Kind, Release, Server, StartFailure, Workspace, assert_soon};
 use wire::{CreateMode, StatPersisted};
 
-use crate::known_faults::{Fixture, open};
+use crate::server::known_faults::{Fixture, open};
 
 /// Builds a data directory with three snapshots after the initial one, and their logs.
 fn with_snapshots() -> Fixture {

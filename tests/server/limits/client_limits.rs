@@ -5,13 +5,12 @@ use std::os::unix::fs::symlink;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{DEADLINE, address, get, limits_line, prometheus_lines, settings};
 use harness::client::{Session, create_body, encoded, reader, watch_body};
 use harness::{Kind, Runner, Server, wait_until, workspace};
 use tempfile::TempDir;
 use wire::CreateMode::{Ephemeral, EphemeralSequential, Persistent};
 use wire::{AuthPacket, ErrorCode, MultiHeader, OpCode, SetWatchesRequest};
-
-use crate::admin::support::{DEADLINE, address, get, limits_line, prometheus_lines, settings};
 
 const DENIED: i32 = ErrorCode::NoAuth.code();
 

@@ -8,7 +8,7 @@ use harness::client::{Connection, Session, encoded, watch_body};
 use harness::{Server, assert_soon};
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::known_faults::{Fixture, open};
+use crate::server::known_faults::{Fixture, open};
 
 const MIB: usize = 1 << 20;
 

@@ -1,13 +1,12 @@
 //! The warning and the metric for a child list near the Java client's default limit.
 
 use anyhow::Result;
+use harness::admin::{create_children, prometheus_lines, sample, start};
 use harness::client::{Session, create_body, encoded, multi_body, watch_body};
 use harness::{Kind, Server};
 use wire::CreateMode::{Persistent, PersistentSequential};
 use wire::OpCode;
 use wire::keeper::{FEATURE_FLAGS, SubtreeRequest};
-
-use crate::admin::support::{create_children, prometheus_lines, sample, start};
 
 const EVENT: &str = "large child list";
 const METRIC: &str = "rookeeper_large_child_lists_total";

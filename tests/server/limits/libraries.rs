@@ -3,12 +3,11 @@
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{limits_line, settings};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::{ChildProcess, class_path, java, javac, ours, workspace};
 use wire::CreateMode;
-
-use crate::admin::support::{limits_line, settings};
 
 const TIMEOUT_MS: &str = "4000";
 

@@ -6,14 +6,13 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use harness::admin::{DEADLINE, settings};
 use harness::bad_clients::raise_file_limit;
 use harness::client::{Session, encoded};
 use harness::slow_disk::{STALL_FILE, with_fsync_delay};
 use harness::{Kind, Server, wait_until};
 use wire::CreateMode::{Ephemeral, Persistent};
 use wire::{OpCode, SetDataRequest};
-
-use crate::admin::support::{DEADLINE, settings};
 
 const LIMIT_MIB: u64 = 64;
 

@@ -11,6 +11,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::DEADLINE;
 use harness::client::{Session, create_body};
 use harness::process::run_quiet;
 use harness::{Endpoint, ForeignClient, retry, wait_until, workspace};
@@ -19,8 +20,7 @@ use wire::ErrorCode::{self, ConnectionLoss, NoAuth, OperationTimeout};
 use wire::OpCode;
 
 use self::Library::{C, ClickHouse, Curator, Hadoop, Java, Kazoo, Node};
-use crate::admin::support::DEADLINE;
-use crate::limits::client_limits::Limited;
+use crate::server::limits::client_limits::Limited;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Library {

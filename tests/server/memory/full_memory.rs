@@ -4,15 +4,15 @@ use std::io::{Read, Write};
 use std::iter;
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{DEADLINE, command, connect, create_children, settings, start};
 use harness::bad_clients::raise_file_limit;
 use harness::client::{Session, create_body, encoded, watch_body};
 use harness::{Kind, Server, wait_until};
 use serde_json::json;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode};
 
-use crate::admin::support::{DEADLINE, command, connect, create_children, settings, start};
 use crate::console::api::{Tab, start_embedded};
-use crate::memory::large_results::{add_megabytes, open};
+use crate::server::memory::large_results::{add_megabytes, open};
 
 const LINES: &str = "forceSync=no maxClientCnxns=0 nio.sessionlessCnxnTimeout=120000 \
                      minSessionTimeout=120000 maxSessionTimeout=120000";

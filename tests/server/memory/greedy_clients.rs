@@ -13,7 +13,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, SetDataRequest, WriteRequest};
 
-use crate::limits::bad_clients::with_healthy_client;
+use crate::server::limits::bad_clients::with_healthy_client;
 
 const LIMIT_BYTES: u64 = 256 << 20;
 

@@ -5,14 +5,13 @@ use std::io::Write;
 use std::net::TcpStream;
 
 use anyhow::{Result, ensure};
-use harness::client::{Session, create_body, encoded, watch_body};
-use harness::{Kind, Runner, Server, wait_until};
-use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, Text};
-
-use crate::admin::support::{
+use harness::admin::{
     DEADLINE, SUPER, call_all, command, connect, connect_admin, create_children, prometheus_lines,
     request, scrape, settings, start,
 };
+use harness::client::{Session, create_body, encoded, watch_body};
+use harness::{Kind, Runner, Server, wait_until};
+use wire::{CreateMode, ErrorCode, MultiHeader, OpCode, Text};
 
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 const UNLIMITED: &str = "forceSync=no admin.rateLimiterIntervalInMS=0";

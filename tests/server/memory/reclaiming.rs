@@ -1,14 +1,14 @@
 //! How a server gets out of low memory, and what it shows and refuses meanwhile (C-042).
 
 use anyhow::{Result, ensure};
+use harness::admin::{DEADLINE, call_all, start};
 use harness::client::{Session, create_body, encoded};
 use harness::{Kind, Runner, Server, wait_until};
 use wire::CreateMode::{Persistent, PersistentSequential};
 use wire::{DeleteRequest, ErrorCode, OpCode, SetDataRequest};
 
-use crate::admin::support::{DEADLINE, call_all, start};
-use crate::limits::client_limits::Limited;
-use crate::limits::refusals::fill_memory;
+use crate::server::limits::client_limits::Limited;
+use crate::server::limits::refusals::fill_memory;
 
 const REFUSED: i32 = ErrorCode::OperationTimeout.code();
 

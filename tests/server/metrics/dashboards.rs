@@ -9,17 +9,17 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
+use harness::admin::{
+    DEADLINE, address, connect, create_children, get, limits_line, prometheus_lines, scrape,
+    settings, start,
+};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::{ChildProcess, Kind, Runner, ports, process, wait_until, workspace};
 use serde_json::Value;
 use wire::CreateMode;
 
-use crate::admin::http::{CA, KEY};
-use crate::admin::support::{
-    DEADLINE, address, connect, create_children, get, limits_line, prometheus_lines, scrape,
-    settings, start,
-};
+use crate::server::admin::http::{CA, KEY};
 
 fn shipped(name: &str) -> Result<String> {
     Ok(fs::read_to_string(workspace::root().join("deploy/monitoring").join(name))?)

@@ -8,6 +8,7 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{DEADLINE, connect, get, start_with_observer};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::{JAVA, Kind, Server, Settings, Workspace, ports, wait_until, workspace};
@@ -15,8 +16,6 @@ use regex_lite::Regex;
 use serde_json::json;
 use tempfile::tempdir;
 use wire::CreateMode;
-
-use crate::admin::support::{DEADLINE, connect, get, start_with_observer};
 
 /// Both servers read this variable.
 const VARIABLE: &str = "JDK_JAVA_OPTIONS";

@@ -4,17 +4,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{
+    DEADLINE, command, is_new_in_3_10, prometheus_lines, samples, set_acl, start,
+    start_with_observer,
+};
 use harness::client::{Session, create_body, encoded, multi_body, watch_body};
 use harness::ensemble::Ensemble;
 use harness::{Kind, Release, Server, Settings, Status, wait_until};
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, OpCode, PathRequest, Perms,
     SetWatchesRequest,
-};
-
-use crate::admin::support::{
-    DEADLINE, command, is_new_in_3_10, prometheus_lines, samples, set_acl, start,
-    start_with_observer,
 };
 
 const JAVA_3_10: Kind = Kind::Java(Release::V3_10);

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Result, ensure};
+use harness::admin::{
+    DEADLINE, command, is_new_in_3_10, prometheus_lines, scrape, start, start_ensemble,
+};
 use harness::client::Session;
 use harness::{JAVA, Kind, Server, wait_until};
 use wire::CreateMode;
-
-use crate::admin::support::{
-    DEADLINE, command, is_new_in_3_10, prometheus_lines, scrape, start, start_ensemble,
-};
 
 /// Each series as `TYPE NAME{LABELS}`. Left out are those of the JVM, Rookeeper's own, those per
 /// learner (C-043), and those of the system's own namespace, which Java counts from the start.

@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use harness::admin::DEADLINE;
 use harness::client::Session;
 use harness::ensemble::{Ensemble, Id};
 use harness::{JAVA, Kind, Release, Settings, Status, wait_until};
 use wire::CreateMode;
-
-use crate::admin::support::DEADLINE;
 
 const OBSERVER: Id = 4;
 

@@ -8,17 +8,16 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::{
+    DEADLINE, SUPER, command, connect, is_new_in_3_10, name_of, prometheus_lines, request, sample,
+    samples, settings, start, start_with_observer,
+};
 use harness::client::{Session, create_body, encoded, watch_body};
 use harness::ensemble::Ensemble;
 use harness::{Kind, Server, ports, wait_until, workspace};
 use rustix::process::Signal;
 use server::metrics::OwnMetric;
 use wire::{AuthPacket, CreateMode, OpCode, ReplyHeader, RequestHeader};
-
-use crate::admin::support::{
-    DEADLINE, SUPER, command, connect, is_new_in_3_10, name_of, prometheus_lines, request, sample,
-    samples, settings, start, start_with_observer,
-};
 
 /// The metrics that need TLS or a damaged server, each with the test that moves it.
 const MOVED_ELSEWHERE: [(&str, &str); 5] = [

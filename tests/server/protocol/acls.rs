@@ -4,7 +4,7 @@ use base::SessionId;
 use harness::fixtures::{Node, Snapshot, created, entry, log};
 use wire::{Acl, CreateMode, CreateTxn, ErrorCode, Perms, SetAclRequest, Txn, WriteRequest};
 
-use crate::known_faults::{Fixture, acl_of, create, digest, open, write};
+use crate::server::known_faults::{Fixture, acl_of, create, digest, open, write};
 
 /// The digest id of `user:secret`. Clients without ADMIN permission see `MASKED` instead.
 const USER: &str = "user:5w9W4eL3797Y4Wq8AcKUPPk8ha4=";

@@ -9,7 +9,7 @@ use wire::{
     WriteRequest,
 };
 
-use crate::known_faults::{FIXTURE_SESSION, Fixture, create, error_of, open, write};
+use crate::server::known_faults::{FIXTURE_SESSION, Fixture, create, error_of, open, write};
 
 /// The longest entry that Java reads by default: twice `jute.maxbuffer`.
 const ENTRY_BYTES_MAX: usize = 2 * 0xf_ffff;

@@ -11,7 +11,7 @@ use wire::{
     StatPersisted, WriteRequest,
 };
 
-use crate::known_faults::write;
+use crate::server::known_faults::write;
 
 const JAVA_3_10: Kind = Kind::Java(Release::V3_10);
 

@@ -6,7 +6,7 @@ use wire::{
     RequestHeader, SetWatchesRequest,
 };
 
-use crate::known_faults::{Fixture, create, open, write};
+use crate::server::known_faults::{Fixture, create, open, write};
 
 /// Returns the type and path of all pending events. A ping ensures that no more are on the way.
 fn received_events(session: &mut Session) -> Vec<(i32, String)> {

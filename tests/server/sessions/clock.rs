@@ -7,7 +7,7 @@ use harness::client::Session;
 use harness::workspace;
 use wire::CreateMode;
 
-use crate::known_faults::{Fixture, open};
+use crate::server::known_faults::{Fixture, open};
 
 const TIMEOUT_MS: i32 = 3000;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;

@@ -10,7 +10,7 @@ use harness::client::{Connection, NEW_SESSION, Session, connect_request, create_
 use harness::{Server, assert_soon};
 use wire::{ConnectRequest, CreateMode, OpCode, PASSWORD_LEN};
 
-use crate::known_faults::{Fixture, open};
+use crate::server::known_faults::{Fixture, open};
 
 /// Session ids are visible in every ephemeral's stat, so a client that knows an id but not its
 /// password must not disconnect the owner (C-002).

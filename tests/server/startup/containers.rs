@@ -16,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use wire::CreateMode;
 
-use crate::startup::failures::without_privilege;
+use crate::server::startup::failures::without_privilege;
 
 fn wrapped(settings: Settings, wrapper: &[&str]) -> Settings {
     Settings { wrapper: wrapper.iter().map(|word| (*word).to_owned()).collect(), ..settings }

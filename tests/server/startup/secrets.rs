@@ -4,7 +4,7 @@ use harness::client::encoded;
 use harness::ports;
 use wire::{Acl, AuthPacket, ErrorCode, Id, OpCode, Perms, ReplyHeader, RequestHeader};
 
-use crate::known_faults::{Fixture, create, digest, error_of, open, write};
+use crate::server::known_faults::{Fixture, create, digest, error_of, open, write};
 
 /// CVE-2026-24308: neither secret configuration values nor client credentials may be logged.
 #[test]

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::steps::{SUITES, Step};
-use super::test_tree::subject_of;
+use super::test_tree::path_of;
 use crate::conditions::CONDITIONS;
 use crate::workspace::SEED;
 
@@ -43,7 +43,7 @@ impl Status {
 /// The result of one test.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct TestResult {
-    /// nextest's id of the test program, such as `rookeeper::interop`.
+    /// nextest's id of the test program, such as `rookeeper::slow`.
     pub(super) binary: String,
     pub(super) name: String,
     pub(super) has_passed: bool,
@@ -89,7 +89,8 @@ impl Outcome {
             let Some(conditions) = &test.conditions else {
                 return format!("{ci} --only {} --test {name}", step.name);
             };
-            let suite = subject_of(&test.binary).unwrap_or(SUITES);
+            let path = path_of(&test.binary, name);
+            let suite = path.as_deref().and_then(|path| path.split('/').next()).unwrap_or(SUITES);
             format!("{CONDITIONS}={conditions} {ci} --only {suite} --test {name}")
         };
 
@@ -184,10 +185,9 @@ mod tests {
 
     #[test]
     fn a_failure_is_repeated_as_narrowly_as_possible() {
-        let tests =
-            [("rookeeper::server_slow", "a::b", false), ("rookeeper::server_slow", "c", true)];
+        let tests = [("rookeeper::slow", "server::b", false), ("rookeeper::slow", "c", true)];
         for step in ["suites", "conditions"] {
-            let expected = "ROOKEEPER_CONDITIONS=tls ci --only server --test a::b";
+            let expected = "ROOKEEPER_CONDITIONS=tls ci --only server --test server::b";
             assert_eq!(repeat(step, &tests), [expected]);
         }
         assert_eq!(

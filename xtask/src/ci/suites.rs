@@ -5,7 +5,7 @@ use anyhow::Result;
 use super::job::Job;
 use super::nextest::{self, Run};
 use super::steps::{EVERY_PAIR, binary_under_test};
-use super::test_tree;
+use super::test_tree::{self, SLOW_PROGRAM};
 use crate::conditions::Conditions;
 use crate::workspace::BIN;
 
@@ -24,16 +24,17 @@ const CLIENT_SUITES: &[&str] = &[
 ];
 
 /// The tests of the Rust client and its recipes on one server.
-const LIBRARY_TESTS: &str = "(binary_id(=rookeeper::library) - test(/^recipes::scale::/))";
+const LIBRARY_TESTS: &str =
+    "(binary_id(=rookeeper::fast) & test(/^library::/) - test(/^library::recipes::scale::/))";
 
 /// The suites that run only once for each number of threads, because they take no other condition.
 const LONG_SUITES: &[&str] = &["server/disk/crash", "ensemble/history"];
 
 /// This test also runs only that often, because it takes minutes.
-const LONG_TEST: &str = "test(=clients::kazoo::kazoo_passes_its_own_suite)";
+const LONG_TEST: &str = "test(=interop::clients::kazoo::kazoo_passes_its_own_suite)";
 
 /// The tests of the cookbook, which wait for minutes until the sessions of killed clients expire.
-const COOKBOOK_TESTS: &str = "(binary_id(=rookeeper::interop) & test(/^cookbook::/))";
+const COOKBOOK_TESTS: &str = "test(/^interop::cookbook::/)";
 
 /// Runs the chosen suites under the run's conditions. The cookbook needs `--full` or `--only`.
 pub(super) fn run(job: &mut Job) -> Result<()> {
@@ -86,12 +87,12 @@ fn any_of(suites: &[impl AsRef<str>], further: &[&str]) -> Result<String> {
 /// The runs for the suites' tests that match `filter`. Those of `cargo test` get the bare machine.
 fn runs(job: &Job, filter: &str, conditions: Conditions) -> Result<[Run; 2]> {
     let binary = binary_under_test(job)?;
-    let default_programs = test_tree::default_programs()?;
 
     let of = |programs: &str| Run {
         variables: vec![(BIN, binary.clone().into())],
         conditions: Some(conditions),
         ..Run::new("suites", format!("({SUITE_TESTS}) & ({programs}) & ({filter})"))
     };
+    let default_programs = format!("package(=rookeeper) - {SLOW_PROGRAM}");
     Ok([of(&format!("not ({default_programs})")), Run { is_bare: true, ..of(&default_programs) }])
 }

@@ -1,33 +1,34 @@
 //! The tree of process tests in `tests/`, and the names that select a part of it.
 //!
-//! Each top-level entry is a subject, with one or two programs. A suite is any folder or file of
-//! the tree. Its path, such as `server/disk/crash`, is the subject and then the module of its
-//! tests.
+//! A suite is any folder or file of the tree. Its path, such as `server/disk/crash`, is also the
+//! module of its tests in the programs `fast` and `slow`. A few subjects are programs of their own.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
-use crate::cargo;
 use crate::workspace::{files, root};
 
 /// The package that the tree belongs to.
 const PACKAGE: &str = "rookeeper";
 
-/// Ends the name of a subject's second program.
-const SLOW: &str = "_slow";
+/// The subjects that are programs of their own.
+const OWN_PROGRAMS: [&str; 3] = ["build", "configuration", "portable"];
+
+/// The program that a plain `cargo test` does not run, as a nextest filter.
+pub(super) const SLOW_PROGRAM: &str = "binary_id(=rookeeper::slow)";
 
 fn sources() -> Result<Vec<PathBuf>> {
-    files(&["tests/*.rs", ":!tests/release/fixtures"])
+    files(&["tests/*.rs", ":!tests/fast.rs", ":!tests/slow.rs", ":!tests/release/fixtures"])
 }
 
 /// The suite of a source file. The root of a program or of a module stands for its folder.
 fn suite_of(file: &Path) -> String {
     let path = file.with_extension("");
     let parts = path.iter().skip(1).map(|part| part.to_string_lossy());
-    let parts = parts.filter(|part| !["main", "slow", "mod"].contains(&part.as_ref()));
+    let parts = parts.filter(|part| !["main", "mod"].contains(&part.as_ref()));
     Vec::from_iter(parts).join("/")
 }
 
@@ -70,46 +71,34 @@ fn filter_among(paths: &BTreeSet<String>, name: &str) -> Result<String> {
 }
 
 fn filter_of_path(path: &str) -> String {
-    let programs = |subject| format!("binary_id(/^{PACKAGE}::{subject}({SLOW})?$/)");
-    match path.split_once('/') {
-        Some((subject, module)) => {
-            format!("({} & test(/^{}::/))", programs(subject), module.replace('/', "::"))
-        }
-        None => programs(path),
+    let subject = path.split('/').next().unwrap_or(path);
+    if OWN_PROGRAMS.contains(&subject) {
+        return format!("binary_id(={PACKAGE}::{subject})");
     }
+
+    let module = path.replace('/', "::");
+    format!("(binary_id(/^{PACKAGE}::(fast|slow)$/) & test(/^{module}::/))")
 }
 
-/// The subject of the program with this nextest id, if it is one of the tree.
-pub(super) fn subject_of(program: &str) -> Option<&str> {
-    let name = program.strip_prefix(PACKAGE)?.strip_prefix("::")?;
-    Some(name.strip_suffix(SLOW).unwrap_or(name))
-}
-
-/// A nextest filter for the programs that a plain `cargo test` runs.
-pub(super) fn default_programs() -> Result<String> {
-    let packages = cargo::packages()?;
-    let package = packages.iter().find(|it| it["name"] == PACKAGE).context("no root package")?;
-    let targets = package["targets"].as_array().context("no targets")?.iter();
-
-    let programs = targets.filter(|it| it["kind"][0] == "test" && it["test"] == true);
-    let names = programs.filter_map(|it| it["name"].as_str());
-    Ok(Vec::from_iter(names.map(|name| format!("binary_id(={PACKAGE}::{name})"))).join(" | "))
+/// The path of a test in the tree, from nextest's id of its program and its name.
+pub(super) fn path_of(program: &str, name: &str) -> Option<String> {
+    let program = program.strip_prefix(PACKAGE)?.strip_prefix("::")?;
+    let path = name.replace("::", "/");
+    Some(if OWN_PROGRAMS.contains(&program) { format!("{program}/{path}") } else { path })
 }
 
 /// Fails if a file has tests, but none of them is among `built`, which has programs and test names.
 /// Neither the compiler nor Cargo reports a file that no program declares.
 pub(super) fn ensure_all_built(built: &[(String, String)]) -> Result<()> {
-    let to_path = |(program, name): &(String, String)| {
-        Some(format!("{}/{}", subject_of(program)?, name.replace("::", "/")))
-    };
-    let tests: Vec<String> = built.iter().filter_map(to_path).collect();
+    let tests: Vec<String> =
+        built.iter().filter_map(|(program, name)| path_of(program, name)).collect();
 
     for file in sources()? {
         let start = format!("{}/", suite_of(&file));
         let has_tests = fs::read_to_string(root().join(&file))?.contains("#[test]");
         ensure!(
             !has_tests || tests.iter().any(|test| test.starts_with(&start)),
-            "no program has the tests of {}; declare it in its subject's main.rs or slow.rs",
+            "no program has the tests of {}; declare it in tests/fast.rs or tests/slow.rs",
             file.display()
         );
     }
@@ -125,8 +114,8 @@ mod tests {
         let paths = ["a", "a/b", "c", "c/a", "c/b", "c/ab"].map(String::from).into();
         let filter = |name| filter_among(&paths, name);
 
-        assert_eq!(filter("a").unwrap(), "binary_id(/^rookeeper::a(_slow)?$/)");
-        assert_eq!(filter("b").unwrap().matches("test(/^b::/)").count(), 2);
+        assert_eq!(filter("a").unwrap(), "(binary_id(/^rookeeper::(fast|slow)$/) & test(/^a::/))");
+        assert_eq!(filter("b").unwrap().matches("::b::/)").count(), 2);
         assert!(!filter("b").unwrap().contains("ab::"));
         assert!(filter("d").is_err());
     }

@@ -67,7 +67,7 @@ mod tests {
             ["workspace::binary()", "\n&self.binary", "env!(\"CARGO_BIN_EXE_rookeeper\")"]
         {
             let source = format!("Command::new({program})");
-            assert_eq!(count("tests/server/main.rs", &source), 1, "{source}");
+            assert_eq!(count("tests/server/start.rs", &source), 1, "{source}");
             assert_eq!(count("dev/measure/src/main.rs", &source), 1, "{source}");
             assert_eq!(count("tests/portable/main.rs", &source), 0, "{source}");
         }
@@ -77,6 +77,6 @@ mod tests {
         ] {
             assert_eq!(count("tests/server/fixtures/start.rs", source), 1, "{source}");
         }
-        assert_eq!(count("tests/server/main.rs", "Command::new(\"cp\").arg(binary())"), 0);
+        assert_eq!(count("tests/server/start.rs", "Command::new(\"cp\").arg(binary())"), 0);
     }
 }

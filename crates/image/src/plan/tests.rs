@@ -1,4 +1,4 @@
-//! Tables of containers and their plans. `tests/server/installation/image_variables.rs` runs
+//! Tables of containers and their plans. `tests/deploy/image_variables.rs` runs
 //! the variables of the official image and of Bitnami's through the scripts.
 
 use std::collections::{BTreeMap, BTreeSet};

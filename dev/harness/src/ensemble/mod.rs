@@ -3,6 +3,7 @@
 mod builder;
 mod change;
 mod dynamic;
+mod operator;
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -14,6 +15,7 @@ use anyhow::{Context, Result, ensure};
 pub use builder::{EnsembleBuilder, Ports};
 pub use change::{CONFIG_NODE, Change, Config};
 pub use dynamic::SUPER_USER;
+pub use operator::Operator;
 use tempfile::TempDir;
 
 use crate::faults::quorum_proxy::QuorumProxy;

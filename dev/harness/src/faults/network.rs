@@ -29,21 +29,17 @@ pub struct Network {
 impl Network {
     /// Runs `test` on a network of `hosts` hosts.
     ///
-    /// The calling test, whose full name is `name`, is run again in new user and network
-    /// namespaces. This needs no root privileges and leaves the machine's network untouched.
+    /// The calling test is run again in new user and network namespaces. This needs no root
+    /// privileges and leaves the machine's network untouched.
     ///
     /// # Errors
     /// Returns an error if unprivileged namespaces are unavailable or the test fails.
-    pub fn run_isolated(
-        name: &str,
-        hosts: usize,
-        test: impl FnOnce(&Network) -> Result<()>,
-    ) -> Result<()> {
-        Network::run_in(Network::router_command()?, name, hosts, test)
+    pub fn run_isolated(hosts: usize, test: impl FnOnce(&Network) -> Result<()>) -> Result<()> {
+        Network::run_in(Network::router_command()?, &running_test()?, hosts, test)
     }
 
-    /// Runs `test` as [`Network::run_isolated`] does, but without a user namespace, so that it can
-    /// use every uid.
+    /// Runs the test `name` as [`Network::run_isolated`] does, but without a user namespace, so
+    /// that it can use every uid.
     ///
     /// # Errors
     /// Returns an error if this process is not root or the test fails.
@@ -59,10 +55,9 @@ impl Network {
     ///
     /// # Errors
     /// Returns an error if the namespaces cannot be made or the test fails.
-    pub fn run_with_own_mounts(name: &str, test: impl FnOnce() -> Result<()>) -> Result<()> {
-        Network::run_in(unshare_self(&["--net", "--mount", "--map-root-user"])?, name, 0, |_| {
-            test()
-        })
+    pub fn run_with_own_mounts(test: impl FnOnce() -> Result<()>) -> Result<()> {
+        let router = unshare_self(&["--net", "--mount", "--map-root-user"])?;
+        Network::run_in(router, &running_test()?, 0, |_| test())
     }
 
     fn run_in(
@@ -200,6 +195,11 @@ impl Drop for Network {
         // `wait` closes the child's standard input.
         self.holders.iter_mut().for_each(|holder| drop(holder.wait()));
     }
+}
+
+/// The full name of the running test, which the test runner gives to its thread.
+fn running_test() -> Result<String> {
+    Ok(std::thread::current().name().context("this is not the thread of a test")?.to_owned())
 }
 
 /// Returns a command that runs this program again as the router, with these options of `unshare`.

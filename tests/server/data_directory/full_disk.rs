@@ -8,7 +8,7 @@ use harness::client::Session;
 use harness::small_disk::SmallDisk;
 use harness::{Kind, Runner, Server, wait_until};
 
-use crate::habits::support::{TIMEOUT, Written, files, settings};
+use crate::server::data_directory::support::{TIMEOUT, Written, files, settings};
 
 /// Apache ZooKeeper is not tested: its purge races with the snapshot of its start, which can fail
 /// several times in a row.

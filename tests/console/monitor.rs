@@ -8,13 +8,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use harness::admin::address;
 use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::{Kind, Release, Server, Settings, Status, ours, ports, wait_for};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
-use crate::admin::support::address;
 use crate::console::api::{Tab, start_embedded, start_separate};
 
 /// Covers several samples, which are ten seconds apart.

@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::{Result, ensure};
 use harness::{ChildProcess, Runner, ports};
 
-use crate::installation::Installation;
+use crate::deploy::archive::Installation;
 
 impl Installation {
     /// Writes a configuration with the data directory `data` and a free client port.

@@ -10,7 +10,7 @@ use harness::slow_disk::with_fsync_delay;
 use harness::{Kind, Server, wait_until};
 use wire::{CreateMode, OpCode};
 
-use crate::habits::support::{TIMEOUT, Written, dirs, files, settings};
+use crate::server::data_directory::support::{TIMEOUT, Written, dirs, files, settings};
 
 on_both!(newest_snapshot_has_all_once_the_server_serves, stop_right_after_a_start_leaves_it_whole);
 

@@ -1,10 +1,5 @@
 //! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
 
-mod chart_templates;
-mod guides;
-mod image_variables;
-mod server_script;
-
 use std::path::Path;
 use std::time::Duration;
 
@@ -13,39 +8,39 @@ use devtools::installation::lay_out;
 use harness::{Runner, ports, retry, workspace};
 
 /// Limit on waiting for servers to start and form a quorum.
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An unpacked archive in which tests run shell commands.
-struct Installation {
-    folder: tempfile::TempDir,
+pub struct Installation {
+    pub folder: tempfile::TempDir,
 }
 
 impl Installation {
-    fn new() -> Result<Installation> {
+    pub fn new() -> Result<Installation> {
         let folder = tempfile::tempdir()?;
         lay_out(folder.path(), &workspace::binary())?;
         Ok(Installation { folder })
     }
 
-    fn path(&self) -> &Path {
+    pub fn path(&self) -> &Path {
         self.folder.path()
     }
 
     /// Runs a shell line. Returns its combined stdout and stderr, and whether it succeeded.
-    fn run(&self, line: &str) -> Result<(String, bool)> {
+    pub fn run(&self, line: &str) -> Result<(String, bool)> {
         let mut shell = Runner::new("bash");
         let output =
             shell.args(["-c", &format!("{line} 2>&1")]).current_dir(self.path()).output()?;
         Ok((String::from_utf8_lossy(&output.stdout).into_owned(), output.status.success()))
     }
 
-    fn expect_output(&self, line: &str, expected: &str) -> Result<()> {
+    pub fn expect_output(&self, line: &str, expected: &str) -> Result<()> {
         let (printed, succeeds) = self.run(line)?;
         ensure!(succeeds && printed.contains(expected), "{line}: {printed}");
         Ok(())
     }
 
-    fn wait_for_output(&self, line: &str, expected: &str) -> Result<()> {
+    pub fn wait_for_output(&self, line: &str, expected: &str) -> Result<()> {
         retry(&format!("{line} prints {expected}"), TIMEOUT, || {
             let (printed, _) = self.run(line)?;
             ensure!(printed.contains(expected), "{printed}");

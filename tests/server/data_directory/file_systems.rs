@@ -8,7 +8,7 @@ use harness::client::Session;
 use harness::strace::traced;
 use harness::{JAVA, Kind, Server, Settings};
 
-use crate::habits::support::{Written, settings};
+use crate::server::data_directory::support::{Written, settings};
 
 on_both!(runs_where_a_directory_cannot_be_fsynced, starts_beside_a_container_with_the_same_paths);
 

@@ -6,12 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use anyhow::{Result, ensure};
-use harness::ensemble::{Change, Ensemble, Id, SUPER_USER, TIMEOUT};
-use harness::processes::process;
+use anyhow::Result;
+use harness::ensemble::{Change, Ensemble, Id, Operator};
 use harness::processes::server::Settings;
-use harness::{JAVA, Kind, Runner};
-use serde_json::Value;
+use harness::{JAVA, Kind};
 use wire::OpCode;
 
 /// Returns an ensemble without servers that allows only `srvr`, as a default installation does.
@@ -30,60 +28,6 @@ fn start(ids: &[Id]) -> Result<Ensemble> {
     let lines = ensemble.voters(ids);
     launch_all(&mut ensemble, ids, &lines)?;
     Ok(ensemble)
-}
-
-/// Runs the binary against some servers.
-pub struct Operator {
-    servers: String,
-    auth: Option<String>,
-}
-
-impl Operator {
-    pub fn new(servers: String) -> Operator {
-        Operator { servers, auth: Some(format!("digest:{SUPER_USER}")) }
-    }
-
-    /// Runs `rookeeper WORDS`, checks its exit code, and returns its stdout and stderr. `on_line`
-    /// sees each line as it arrives.
-    fn run_with(
-        &self,
-        words: &str,
-        exit_code: i32,
-        mut on_line: impl FnMut(&str) + Send,
-    ) -> Result<String> {
-        let mut command = Runner::rookeeper();
-        command.args(words.split(' ')).env("ROOKEEPER_SERVER", &self.servers);
-        command.envs(self.auth.iter().map(|it| ("ROOKEEPER_AUTH", it)));
-        let mut output = String::new();
-        let status = process::run_merged(&mut command, 2 * TIMEOUT, |line| {
-            output += &format!("{line}\n");
-            on_line(line);
-        });
-        println!("$ rookeeper {words}\n{output}");
-        let status = status?;
-        ensure!(status.code() == Some(exit_code), "{words}: {status}\n{output}");
-        Ok(output)
-    }
-
-    /// Runs `rookeeper cluster WORDS`, and checks its exit code and a part of its output.
-    pub fn expect(&self, words: &str, exit_code: i32, text: &str) -> Result<String> {
-        let output = self.run_with(&format!("cluster {words}"), exit_code, |_| {})?;
-        ensure!(output.contains(text), "{words}: no {text:?} in\n{output}");
-        Ok(output)
-    }
-
-    fn json(&self, words: &str) -> Result<Value> {
-        let output = self.expect(&format!("{words} --json"), 0, "{")?;
-        Ok(serde_json::from_str(output.lines().last().unwrap_or_default())?)
-    }
-
-    /// Returns the state of each member, with the leader as a follower.
-    fn states(&self) -> Result<String> {
-        let list = self.json("list")?;
-        let members = list["members"].as_array().into_iter().flatten();
-        let states: Vec<&str> = members.filter_map(|member| member["state"].as_str()).collect();
-        Ok(states.join(" ").replace("leader", "follower"))
-    }
 }
 
 #[test]

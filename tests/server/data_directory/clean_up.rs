@@ -8,7 +8,7 @@ use harness::slow_disk::with_fsync_delay;
 use harness::strace::traced;
 use harness::{Kind, Server, Settings, fixtures};
 
-use crate::habits::support::{Written, dirs, files, settings, sh, with_log_dir};
+use crate::server::data_directory::support::{Written, dirs, files, settings, sh, with_log_dir};
 
 on_both!(
     a_server_outlives_the_removal_of_its_open_log,

@@ -2,8 +2,6 @@
 //!
 //! `fixtures/README.md` describes the fixtures. Set `ROOKEEPER_BIN` to test another binary.
 
-#![cfg(target_os = "linux")]
-
 mod api;
 mod cli;
 mod config;
@@ -33,8 +31,8 @@ macro_rules! fixture_tests {
 
             #[test]
             fn every_fixture_has_a_test() -> anyhow::Result<()> {
-                let folder = crate::fixtures($release).join($folder);
-                crate::ensure_lists(&folder, &[$(stringify!($name)),*])
+                let folder = crate::release::fixtures($release).join($folder);
+                crate::release::ensure_lists(&folder, &[$(stringify!($name)),*])
             }
         }
     };

@@ -8,7 +8,9 @@ use anyhow::{Result, ensure};
 use harness::ensemble::Ensemble;
 use harness::{Kind, Runner, Server, process, wait_until};
 
-use crate::habits::support::{TIMEOUT, Written, count_written, dirs, settings, sh, with_log_dir};
+use crate::server::data_directory::support::{
+    TIMEOUT, Written, count_written, dirs, settings, sh, with_log_dir,
+};
 
 on_both!(copy_starts_in_either_order_of_files, copy_with_a_log_directory_starts);
 

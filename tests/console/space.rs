@@ -3,10 +3,10 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
+use harness::admin::{DEADLINE, create_children};
 use harness::client::Session;
 use serde_json::{Value, json};
 
-use crate::admin::support::{DEADLINE, create_children};
 use crate::console::api::{Tab, start_embedded};
 
 /// Runs a test with two tabs, on a tree in which `/locks` has this many children.

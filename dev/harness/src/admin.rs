@@ -6,13 +6,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use harness::client::{Session, create_body, encoded};
-use harness::ensemble::{Ensemble, EnsembleBuilder};
-use harness::http::{self, Reply};
-use harness::{Kind, Server, Settings, ports, wait_until};
 use tempfile::TempDir;
 use wire::{Acl, CreateMode, OpCode, SetAclRequest};
 
+use crate::client::{Session, create_body, encoded};
+use crate::ensemble::{Ensemble, EnsembleBuilder};
+use crate::http::{self, Reply};
+use crate::{Kind, Server, Settings, ports, wait_until};
+
+/// Limit on a request, and on waiting for a port.
 pub const DEADLINE: Duration = Duration::from_secs(30);
 
 /// `super:secret` is the superuser of every server here.
@@ -48,6 +50,7 @@ pub fn limits_line(folder: &Path, rules: &str) -> Result<String> {
     Ok(format!("rookeeper.limitsFile={}", path.display()))
 }
 
+/// Starts a standalone server with [`settings`], and waits for its admin server.
 pub fn start(kind: Kind, lines: &str) -> Result<Server> {
     let server = Server::temporary(kind, |folder| settings(folder, lines))?;
     wait_for_admin(&server)?;
@@ -85,24 +88,29 @@ pub fn address(server: &Server, key: &str) -> Result<SocketAddr> {
     Ok(([127, 0, 0, 1], port.with_context(|| format!("{key} is not set"))?).into())
 }
 
+/// Connects to a port, with [`DEADLINE`] on each read.
 pub fn connect(address: SocketAddr) -> Result<TcpStream> {
     let socket = TcpStream::connect_timeout(&address, DEADLINE)?;
     socket.set_read_timeout(Some(DEADLINE))?;
     Ok(socket)
 }
 
+/// Connects to the admin port.
 pub fn connect_admin(server: &Server) -> Result<TcpStream> {
     connect(address(server, "admin.serverPort")?)
 }
 
+/// Sends a GET request to any HTTP port.
 pub fn get(address: SocketAddr, path: &str, headers: &str) -> Result<Reply> {
     http::send(address, &format!("GET {path}"), headers, b"", DEADLINE)
 }
 
+/// Sends a request to the admin port. `line` is its method and path.
 pub fn request(server: &Server, line: &str, headers: &str, body: &[u8]) -> Result<Reply> {
     http::send(address(server, "admin.serverPort")?, line, headers, body, DEADLINE)
 }
 
+/// Runs an admin command without credentials.
 pub fn command(server: &Server, name: &str) -> Result<Reply> {
     request(server, &format!("GET /commands/{name}"), "", b"")
 }
@@ -132,6 +140,7 @@ pub fn name_of(series: &str) -> &str {
     series.split_once('{').map_or(series, |(name, _)| name)
 }
 
+/// Replaces the ACL of a znode, whatever its version.
 pub fn set_acl(session: &mut Session, path: &str, acl: Vec<Acl<'_>>) -> Result<()> {
     let body = encoded(&SetAclRequest { path: path.into(), acl: Some(acl), version: -1 });
     session.call(OpCode::SetAcl, &body)?.into_body().map(drop)

@@ -4,11 +4,10 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 
 use anyhow::{Context, Result};
+use harness::admin::{DEADLINE, connect, settings};
 use harness::http::{self, Reply};
 use harness::{ChildProcess, Kind, Runner, Server, ports};
 use serde_json::{Value, json};
-
-use crate::admin::support::{DEADLINE, connect, settings};
 
 /// Starts a server with its console, and returns the console's address.
 pub fn start_embedded(lines: &str, token: Option<&str>) -> Result<(Server, SocketAddr)> {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use harness::admin::{DEADLINE, call_all, create_children, set_acl};
 use harness::bad_clients::json_with_hidden_nesting;
 use harness::client::{Session, watch_body};
 use harness::http::Reply;
 use serde_json::{Value, json};
 use wire::{Acl, CreateMode, Id, OpCode, Perms};
 
-use crate::admin::support::{DEADLINE, call_all, create_children, set_acl};
 use crate::console::api::{Tab, start_embedded};
 
 const MIB: usize = 1 << 20;

@@ -5,12 +5,12 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
+use harness::admin::{DEADLINE, connect, set_acl, start};
 use harness::client::Session;
 use harness::{ChildProcess, Kind, Server, ports, wait_until, workspace};
 use serde_json::json;
 use wire::{Acl, CreateMode, Id, Perms};
 
-use crate::admin::support::{DEADLINE, connect, set_acl, start};
 use crate::console::api::{Tab, start_embedded, start_separate};
 
 const TOKEN: &str = "0123456789abcdef";

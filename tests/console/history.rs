@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
+use harness::admin::{address, settings};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::{Kind, Server, Settings, Workspace, ours, ports};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
-use crate::admin::support::{address, settings};
 use crate::console::api::{Tab, start_embedded, start_separate};
 
 const NO_ADMIN_PORT: &str = "admin.enableServer=false";

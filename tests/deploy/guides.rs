@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use harness::{ChildProcess, Runner, ports, retry};
 use rustix::process::Signal;
 
-use super::{Installation, TIMEOUT};
+use crate::deploy::archive::{Installation, TIMEOUT};
 
 /// The ports that the pages name: for clients, for replication and for elections.
 const DOCUMENTED_PORTS: [u16; 9] = [2181, 2182, 2183, 2888, 2889, 2890, 3888, 3889, 3890];

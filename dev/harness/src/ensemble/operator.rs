@@ -1,0 +1,66 @@
+//! Runs `rookeeper cluster` and other commands against an ensemble.
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+
+use super::{SUPER_USER, TIMEOUT};
+use crate::processes::process;
+use crate::processes::runner::Runner;
+
+/// Runs the binary against some servers.
+pub struct Operator {
+    /// The connection string.
+    pub servers: String,
+    /// The credentials, as `--auth` takes them.
+    pub auth: Option<String>,
+}
+
+impl Operator {
+    /// An operator who logs in as the superuser of a dynamic ensemble.
+    pub fn new(servers: String) -> Operator {
+        Operator { servers, auth: Some(format!("digest:{SUPER_USER}")) }
+    }
+
+    /// Runs `rookeeper WORDS`, checks its exit code, and returns its stdout and stderr. `on_line`
+    /// sees each line as it arrives.
+    pub fn run_with(
+        &self,
+        words: &str,
+        exit_code: i32,
+        mut on_line: impl FnMut(&str) + Send,
+    ) -> Result<String> {
+        let mut command = Runner::rookeeper();
+        command.args(words.split(' ')).env("ROOKEEPER_SERVER", &self.servers);
+        command.envs(self.auth.iter().map(|it| ("ROOKEEPER_AUTH", it)));
+        let mut output = String::new();
+        let status = process::run_merged(&mut command, 2 * TIMEOUT, |line| {
+            output += &format!("{line}\n");
+            on_line(line);
+        });
+        println!("$ rookeeper {words}\n{output}");
+        let status = status?;
+        ensure!(status.code() == Some(exit_code), "{words}: {status}\n{output}");
+        Ok(output)
+    }
+
+    /// Runs `rookeeper cluster WORDS`, and checks its exit code and a part of its output.
+    pub fn expect(&self, words: &str, exit_code: i32, text: &str) -> Result<String> {
+        let output = self.run_with(&format!("cluster {words}"), exit_code, |_| {})?;
+        ensure!(output.contains(text), "{words}: no {text:?} in\n{output}");
+        Ok(output)
+    }
+
+    /// Runs `rookeeper cluster WORDS --json`, which must succeed, and returns its result.
+    pub fn json(&self, words: &str) -> Result<Value> {
+        let output = self.expect(&format!("{words} --json"), 0, "{")?;
+        Ok(serde_json::from_str(output.lines().last().unwrap_or_default())?)
+    }
+
+    /// Returns the state of each member, with the leader as a follower.
+    pub fn states(&self) -> Result<String> {
+        let list = self.json("list")?;
+        let members = list["members"].as_array().into_iter().flatten();
+        let states: Vec<&str> = members.filter_map(|member| member["state"].as_str()).collect();
+        Ok(states.join(" ").replace("leader", "follower"))
+    }
+}
