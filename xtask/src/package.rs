@@ -22,17 +22,8 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const FLAGS: &[&str] = &["-C overflow-checks=on", "-C panic=abort"];
 
 /// Our crates that the release profile optimizes for size. The others are optimized for speed.
-const SMALL_CRATES: &[&str] = &[
-    "backup",
-    "cli",
-    "command",
-    "config",
-    "console",
-    "image",
-    "inspect",
-    "rookeeper_recipes",
-    "sasl",
-];
+const SMALL_CRATES: &[&str] =
+    &["cli", "command", "config", "console", "image", "inspect", "rookeeper_recipes", "sasl"];
 
 const PACKAGE: &str = "package --workspace --allow-dirty";
 

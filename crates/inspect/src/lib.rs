@@ -1,9 +1,9 @@
-//! Answers questions about stored data, in a directory, an archive or a server, without printing.
+//! Works on stored data, in a directory, an archive or a server, without printing.
 //!
+//! - `backup/`: the format of an archive, and how one is written and restored.
 //! - `history/`: the past changes and states of a subtree.
 //! - `usage/`: the size of each subtree.
 //! - `applications/`: which application a znode belongs to.
-//! - `archive/`: the format of a backup, with its reader and its writer.
 //! - `admin_port/`: fetches snapshots and history from a server.
 //! - `retention_file`: how much history a purge must keep.
 //! - `acl`: ACLs as text.
@@ -11,7 +11,7 @@
 pub mod acl;
 pub mod admin_port;
 pub mod applications;
-pub mod archive;
+pub mod backup;
 pub mod history;
 pub mod retention_file;
 pub mod usage;

@@ -6,12 +6,12 @@ use server::config::{CommandLine, JvmSources, Properties};
 
 pub(crate) fn backup(bytes: &[u8]) {
     // The end of an archive is all zeros, which need not take up the fuzzer's input.
-    let _ = (backup::fuzz(bytes), backup::fuzz(&[bytes, &[0; 2048]].concat()));
+    let _ = (inspect::backup::fuzz(bytes), inspect::backup::fuzz(&[bytes, &[0; 2048]].concat()));
 }
 
 pub(crate) fn backups() -> Vec<Vec<u8>> {
-    let archive = include_bytes!("../../../crates/backup/src/fixtures/format-1.tar");
-    assert!(backup::fuzz(archive), "the example is damaged");
+    let archive = include_bytes!("../../../crates/inspect/src/backup/fixtures/format-1.tar");
+    assert!(inspect::backup::fuzz(archive), "the example is damaged");
     let manifest = archive[512..].iter().copied().take_while(|byte| *byte != 0);
     vec![archive[..archive.len() - 1024].into(), manifest.collect()]
 }
@@ -98,7 +98,7 @@ pub(crate) fn client_property_files() -> Vec<Vec<u8>> {
 /// form, because a reconfiguration sends that.
 pub(crate) fn config_node(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
-    let _ = inspect::archive::Members::parse(&text);
+    let _ = inspect::backup::archive::Members::parse(&text);
     for member in text.parse::<EnsembleConfig>().iter().flat_map(|config| &config.members) {
         let _ = member.client_address();
         assert_eq!(member.to_string().parse().ok().as_ref(), Some(member));

@@ -148,7 +148,7 @@ fn a_scan_keeps_its_bounds_and_outlives_a_purge() {
     let layout = storage::Layout::new(server.data_dir(), server.data_dir());
     workspace.stdout("rookeeper set /a committed; rookeeper set /a logged");
     let query = Query::decode("path=/a&values=true").unwrap();
-    let committed = inspect::archive::parse_zxid("0x7").ok();
+    let committed = inspect::backup::archive::parse_zxid("0x7").ok();
     let small = ScanOptions { committed, session: None, is_current: true, bytes_max: 200 };
     let error = scan_directory(&layout, &query, small, &mut |_| Ok(())).unwrap_err();
     assert!(error.contains("name a smaller one"), "{error}");

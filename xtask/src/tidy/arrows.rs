@@ -37,7 +37,6 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("recipes", &["platform", "client"]),
     ("command", &["formats", "wire"]),
     ("inspect", &["platform", "formats", "storage", "tree", "zab", "wire", "base"]),
-    ("backup", &["platform", "formats", "inspect", "storage", "tree", "base"]),
     ("bench", &["tls", "sasl", "base"]),
     (
         "ops",
@@ -49,8 +48,8 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "platform", "formats", "command", "inspect", "ops", "config", "recipes", "backup",
-            "wire", "storage", "tls", "tree", "client", "base",
+            "platform", "formats", "command", "inspect", "ops", "config", "recipes", "wire",
+            "storage", "tls", "tree", "client", "base",
         ],
     ),
     ("console", &["formats", "ops", "command", "inspect", "httpd", "client", "tls", "tree"]),

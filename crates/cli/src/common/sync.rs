@@ -4,7 +4,7 @@ use std::panic::resume_unwind;
 use std::thread;
 
 use command::{CommandError, CommandResult};
-use inspect::archive::{Members, Synced};
+use inspect::backup::archive::{Members, Synced};
 use ops::close_session;
 use rookeeper_client::Client;
 use tokio::sync::oneshot;

@@ -4,12 +4,12 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::SystemTime;
 
-use backup::{Backup, Directory, Output, Source};
 use command::{CommandError, CommandResult};
 use config::ServerConfig;
 use inspect::Result;
 use inspect::admin_port::AdminUrl;
-use inspect::archive::{Members, Synced};
+use inspect::backup::archive::{Members, Synced};
+use inspect::backup::{Backup, Directory, Output, Source};
 use inspect::history::Server;
 use storage::BackupStart;
 
@@ -132,7 +132,7 @@ fn write(
     // The session of a `sync` pings on another thread, which keeps its priority.
     let is_background = !arguments.full_speed;
     let version = crate::common::version();
-    backup::backup(
+    inspect::backup::backup(
         &Backup { source, output, began, synced, is_background, version },
         &StderrObserver,
     )

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use backup::Restore;
 use command::{CommandError, CommandResult, eprint_line};
 use inspect::Result;
-use inspect::archive::{open_raw, parse_time, parse_zxid};
+use inspect::backup::Restore;
+use inspect::backup::archive::{open_raw, parse_time, parse_zxid};
 use rookeeper_client::Zxid;
 use storage::{RestorePoint, SnapshotOptions};
 
@@ -85,7 +85,7 @@ fn restore(arguments: &Arguments) -> Result<()> {
             last_zxid: config.snapshots.serialize_last_processed_zxid,
         }),
     };
-    let summary = backup::restore(&restore, input, &StderrObserver)?;
+    let summary = inspect::backup::restore(&restore, input, &StderrObserver)?;
 
     if let Some(advice) = advice {
         eprint_line(&advice);

@@ -94,7 +94,7 @@ struct Undo {
     to: Option<Moment>,
 
     /// Return to just before the change with this zxid, as `rookeeper history` lists it.
-    #[arg(long, value_name = "ZXID", value_parser = inspect::archive::parse_zxid, conflicts_with = "to")]
+    #[arg(long, value_name = "ZXID", value_parser = inspect::backup::archive::parse_zxid, conflicts_with = "to")]
     before: Option<Zxid>,
 
     /// Only create the znodes that are missing. Those that exist stay as they are.

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use inspect::archive::Synced;
+use inspect::backup::archive::Synced;
 use inspect::history::{Directory, NEEDS_CREDENTIALS, Server, Source};
 use ops::Login;
 use rookeeper_client::Client;

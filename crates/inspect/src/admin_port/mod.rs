@@ -13,7 +13,7 @@ use storage::{Compression, FileName, SnapshotFile};
 use ureq::http::{Response, Uri};
 
 use self::transport::agent;
-use crate::archive::parse_zxid;
+use crate::backup::archive::parse_zxid;
 use crate::{OnBytes, Result};
 
 pub use transport::Stream;

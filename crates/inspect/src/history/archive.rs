@@ -12,7 +12,7 @@ use super::query::Query;
 use super::scan::{Bounds, Scan};
 use super::start::Start;
 use crate::Result;
-use crate::archive::{ArchiveReader, DATA_PREFIX, Input, damaged};
+use crate::backup::archive::{ArchiveReader, DATA_PREFIX, Input, damaged};
 
 /// The bytes between two reports of progress.
 const PROGRESS_BYTES: u64 = 16 << 20;

@@ -17,7 +17,7 @@ use super::scan::{Bounds, Scan};
 use super::start::Start;
 use super::subtree::Subtree;
 use crate::Result;
-use crate::archive::Synced;
+use crate::backup::archive::Synced;
 
 /// How long a member may take to log a committed transaction, and the pause between two looks.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);

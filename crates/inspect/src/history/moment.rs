@@ -14,7 +14,7 @@ use wire::TxnHeader;
 
 use super::json;
 use crate::Result;
-use crate::archive::parse_zxid;
+use crate::backup::archive::parse_zxid;
 
 static ZONE: LazyLock<TimeZone> = LazyLock::new(TimeZone::system);
 

@@ -17,7 +17,7 @@ use super::query::{Listing, Query, Selection};
 use super::server::Server;
 use super::subtree::{check_memory, weigh};
 use crate::Result;
-use crate::archive::{open, read_ensemble_file};
+use crate::backup::archive::{open, read_ensemble_file};
 
 const UNEXPECTED: &str = "the source sent something that the query did not ask for";
 

@@ -13,7 +13,7 @@ use storage::{
 use wire::StatPersisted;
 
 use crate::applications::{Applications, Recognizer};
-use crate::archive::{ArchiveReader, DATA_PREFIX, damaged};
+use crate::backup::archive::{ArchiveReader, DATA_PREFIX, damaged};
 use crate::history::{Depth, Selection};
 use crate::usage::{LogChanges, Totals, Usage, ZnodeSize};
 use crate::{Observer, Result, Silent};
@@ -235,7 +235,7 @@ fn read_archive(
     observer: &dyn Observer,
     mut consume: impl FnMut(&str, Option<FileName>, &mut (dyn Read + Send)) -> Result<()>,
 ) -> Result<()> {
-    let (input, bytes) = crate::archive::open(Some(path))?;
+    let (input, bytes) = crate::backup::archive::open(Some(path))?;
     let (reader, _) = ArchiveReader::open(BufReader::new(input), observer.begin("reading", bytes))?;
     reader.read_files(|name, input| {
         consume(name, name.strip_prefix(DATA_PREFIX).and_then(FileName::parse), input)

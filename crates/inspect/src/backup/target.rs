@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use inspect::Result;
+use crate::Result;
 use storage::{
     DataDirectory, DirectoryOptions, Disk, ENSEMBLE_FILE, EpochFile, FileName, FrozenTree,
     LOCK_FILE, Layout, RESTORING_FILE, RealDisk, SnapshotOptions, Unthrottled, WRITERS_FILE,

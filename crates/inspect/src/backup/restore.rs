@@ -7,17 +7,17 @@
 use std::io::{BufReader, Read};
 use std::path::Path;
 
-use base::{Epoch, Zxid};
-use formats::escape::escape_field;
-use inspect::archive::{
+use super::archive::{
     ArchiveReader, DATA_PREFIX, Input, Installation, Manifest, Members, damaged, decompress,
     show_time,
 };
-use inspect::{Observer, Result, Silent};
+use crate::{Observer, Result, Silent};
+use base::{Epoch, Zxid};
+use formats::escape::escape_field;
 use storage::{DirectoryOptions, FileName, Rebuild, RestorePoint, SnapshotOptions};
 use tree::Tree;
 
-use crate::target::Target;
+use super::target::Target;
 
 /// How far the new epoch is above the archive's, since elections may have followed the backup.
 const EPOCH_GAP: u32 = base::Epoch::RESTORE_GAP;

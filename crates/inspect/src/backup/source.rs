@@ -3,15 +3,15 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use inspect::admin_port::Download;
-use inspect::archive::{Installation, Members, Synced};
-use inspect::{Observer, Result};
+use super::archive::{Installation, Members, Synced};
+use crate::admin_port::Download;
+use crate::{Observer, Result};
 use storage::{
     BackupFiles, BackupQuery, BackupStart, DataDirectory, DirectoryOptions, Layout, LogLocation,
     QUARANTINE_FILE, RealDisk,
 };
 
-use crate::write_back::WriteBack;
+use super::write_back::WriteBack;
 
 /// How long a member may take to log the synced zxid, and to create its first log.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);

@@ -4,15 +4,15 @@ use std::io::{self, BufReader, BufWriter, IsTerminal, Seek, Write};
 use std::path::PathBuf;
 use std::time::SystemTime;
 
-use inspect::archive::{
+use super::archive::{
     ArchiveReader, ArchiveWriter, DATA_PREFIX, FORMAT, HexZxid, Manifest, Members, Synced,
 };
-use inspect::{Observer, Result};
+use crate::{Observer, Result};
 use platform::file::{NewFile, parent};
 use storage::BackupFiles;
 
-use crate::source::Source;
-use crate::write_back::WriteBack;
+use super::source::Source;
+use super::write_back::WriteBack;
 
 const BUFFER_BYTES: usize = 256 << 10;
 

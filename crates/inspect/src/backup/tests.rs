@@ -6,10 +6,10 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
+use super::archive::{Members, Synced, open_raw};
+use crate::admin_port::{AdminUrl, Download};
+use crate::{Result, Silent};
 use base::{SessionId, Zxid, sample_or};
-use inspect::admin_port::{AdminUrl, Download};
-use inspect::archive::{Members, Synced, open_raw};
-use inspect::{Result, Silent};
 use storage::{
     BackupFiles, BackupQuery, BackupStart, DirectoryOptions, FrozenTree, Layout, RealDisk,
     Recovered, RecoveryOptions, RestorePoint, SnapshotOptions, Unthrottled, frame_entry,

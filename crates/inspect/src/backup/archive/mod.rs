@@ -6,7 +6,8 @@ mod installation;
 mod manifest;
 mod synced;
 
-pub use container::{ArchiveReader, ArchiveWriter, DATA_PREFIX, damaged};
+pub(super) use container::ArchiveWriter;
+pub(crate) use container::{ArchiveReader, DATA_PREFIX, damaged};
 pub(crate) use input::read_ensemble_file;
 pub use input::{Input, decompress, open, open_raw};
 pub use installation::{Installation, Members};
