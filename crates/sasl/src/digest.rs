@@ -28,7 +28,7 @@ fn uri(service: Service) -> &'static str {
 }
 
 pub(crate) fn nonce() -> Result<String> {
-    Ok(hex(&random::<20>()?))
+    Ok(hex::encode(random::<20>()?))
 }
 
 pub(crate) fn challenge(service: Service, nonce: &str) -> Vec<u8> {
@@ -159,19 +159,15 @@ impl Inputs<'_> {
         for part in [*nonce, *cnonce].into_iter().chain(self.authzid) {
             a1.update(format!(":{part}"));
         }
-        let a1 = hex(&a1.finalize());
-        let a2 = hex(&Md5::digest(format!("{method}:{uri}")));
-        hex(&Md5::digest(format!("{a1}:{nonce}:{FIRST_USE}:{cnonce}:auth:{a2}")))
+        let a1 = hex::encode(a1.finalize());
+        let a2 = hex::encode(Md5::digest(format!("{method}:{uri}")));
+        hex::encode(Md5::digest(format!("{a1}:{nonce}:{FIRST_USE}:{cnonce}:auth:{a2}")))
     }
 }
 
 fn latin1_if_possible(text: &str) -> Vec<u8> {
     let latin1: Option<Vec<u8>> = text.chars().map(|c| u8::try_from(c).ok()).collect();
     latin1.unwrap_or_else(|| text.into())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn quote(text: &str) -> String {

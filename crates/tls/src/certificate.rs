@@ -1,6 +1,5 @@
 //! What a certificate says: its subject in Java's text form, its names and its validity.
 
-use std::fmt::Write;
 use std::net::IpAddr;
 
 use x509_parser::asn1_rs::{Any, Class, Tag};
@@ -169,7 +168,8 @@ pub(crate) fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
 
 /// A form in which names that differ only in case, spacing or string type are equal.
 pub(crate) fn canonical_name(name: &X509Name<'_>) -> String {
-    canonical_parts(name.as_raw()).map_or_else(|| hex(name.as_raw()), |parts| parts.join(","))
+    canonical_parts(name.as_raw())
+        .map_or_else(|| hex::encode(name.as_raw()), |parts| parts.join(","))
 }
 
 /// The parts of a DER name in the form of [`canonical_name`], the most general one first.
@@ -177,7 +177,7 @@ pub(crate) fn canonical_parts(der: &[u8]) -> Option<Vec<String>> {
     let attribute_text = |attribute: Element<'_>| {
         let (oid, value) = attribute.typed_value()?;
         let Some(text) = decode_string(&value.decode()?) else {
-            return Some(format!("{oid}=#{}", hex(value.raw)));
+            return Some(format!("{oid}=#{}", hex::encode(value.raw)));
         };
         let words: Vec<_> = text.split_whitespace().collect();
         Some(format!("{oid}={}", escape(&words.join(" ").to_lowercase())))
@@ -208,11 +208,11 @@ fn attribute_text(attribute: Element<'_>) -> Option<String> {
     let [oid, value] = attribute.fields()?[..] else { return None };
     let oid = oid.oid()?;
     let Some((_, keyword)) = KEYWORDS.iter().find(|(known, _)| *known == oid) else {
-        return Some(format!("{oid}=#{}", hex(value.raw)));
+        return Some(format!("{oid}=#{}", hex::encode(value.raw)));
     };
     Some(match decode_string(&value.decode()?) {
         Some(text) => format!("{keyword}={}", escape(&text)),
-        None => format!("{keyword}=#{}", hex(value.raw)),
+        None => format!("{keyword}=#{}", hex::encode(value.raw)),
     })
 }
 
@@ -251,11 +251,4 @@ fn escape(value: &str) -> String {
         text.push(character);
     }
     text
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }

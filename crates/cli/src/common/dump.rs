@@ -48,16 +48,7 @@ pub(crate) fn hex(data: &[u8]) -> String {
 
 /// Parses hexadecimal bytes: `0aff`, `0a ff` or `0x0aff`.
 pub(crate) fn bytes(digits: &str) -> Option<Vec<u8>> {
-    let digits: Vec<u32> = digits
-        .trim_start_matches("0x")
-        .chars()
-        .filter(|letter| !letter.is_whitespace())
-        .map(|letter| letter.to_digit(16))
-        .collect::<Option<_>>()?;
-    let pairs = digits.chunks_exact(2);
-    let is_even = pairs.remainder().is_empty();
-    let bytes = pairs.map(|pair| u8::try_from(pair[0] << 4 | pair[1]).ok()).collect();
-    if is_even { bytes } else { None }
+    hex::decode(digits.trim_start_matches("0x").replace(char::is_whitespace, "")).ok()
 }
 
 #[cfg(test)]

@@ -256,8 +256,8 @@ impl Authority {
             };
 
             // Java keeps one certificate per subject, so an old and a new CA need different names.
-            let id = key.public_key_raw().iter().rev().take(4).map(|byte| format!("{byte:02x}"));
-            let params = ca_params(&(prefix + &id.collect::<String>()));
+            let id = Vec::from_iter(key.public_key_raw().iter().rev().take(4).copied());
+            let params = ca_params(&(prefix + &hex::encode(id)));
             let text = params.self_signed(&key).map_err(|error| error.to_string())?.pem();
             if !is_left {
                 files.push(PemFile { path: key_path, text: key.serialize_pem(), has_key: true });

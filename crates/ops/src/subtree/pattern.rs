@@ -1,5 +1,7 @@
 //! The patterns with which names are searched.
 
+use wildmatch::WildMatch;
+
 /// Matches a name against a glob pattern. A pattern without `*` or `?` matches any substring.
 #[must_use]
 pub fn matches_pattern(name: &str, pattern: &str) -> bool {
@@ -8,33 +10,7 @@ pub fn matches_pattern(name: &str, pattern: &str) -> bool {
 
 /// Matches a whole name against a pattern with `*` and `?`.
 pub(crate) fn matches_glob(name: &str, pattern: &str) -> bool {
-    let name: Vec<char> = name.chars().collect();
-    let pattern: Vec<char> = pattern.chars().collect();
-
-    // `star` is the backtracking point: the last `*`, and the end of the text that it has matched.
-    let mut n = 0;
-    let mut p = 0;
-    let mut star = None;
-    while n < name.len() {
-        match (pattern.get(p), star) {
-            (Some('*'), _) => {
-                star = Some((p, n));
-                p += 1;
-            }
-            (Some(letter), _) if *letter == '?' || *letter == name[n] => {
-                n += 1;
-                p += 1;
-            }
-            (_, Some((star_p, star_n))) => {
-                star = Some((star_p, star_n + 1));
-                n = star_n + 1;
-                p = star_p + 1;
-            }
-            (_, None) => return false,
-        }
-    }
-
-    pattern[p..].iter().all(|letter| *letter == '*')
+    WildMatch::new(pattern).matches(name)
 }
 
 #[cfg(test)]

@@ -42,7 +42,7 @@ pub(super) fn ask_all(release: &Release, from: Option<u8>) -> Vec<Report> {
 
 /// Stands for a host name, since older pods read only 64 bytes of a request.
 fn fingerprint(host: &str) -> String {
-    Sha256::digest(host).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(host)[..8])
 }
 
 /// A file that is written whenever that server's pod reaches this pod's present address.

@@ -1,9 +1,9 @@
 //! The container: a tar file that starts with the manifest and ends with SHA-256 checksums.
 //!
 //! Both directions stream. The reader accepts only what the writer produces, so a change to any
-//! byte is detected.
+//! byte is detected. It takes only the headers from `tar`, whose entries cannot be sent to the
+//! thread that reads a snapshot ahead.
 
-use std::fmt::Write as _;
 use std::io::{self, Read, Write};
 
 use aws_lc_rs::digest::{Context, SHA256};
@@ -31,11 +31,7 @@ struct Hashed<'p, R> {
 impl<R> Hashed<'_, R> {
     /// Appends the line that `sha256sum` prints for this content.
     fn record(self, name: &str, checksums: &mut String) {
-        // Writing to a string cannot fail.
-        for byte in self.hash.finish().as_ref() {
-            let _ = write!(checksums, "{byte:02x}");
-        }
-        let _ = writeln!(checksums, "  {name}");
+        *checksums += &format!("{}  {name}\n", hex::encode(self.hash.finish()));
     }
 }
 

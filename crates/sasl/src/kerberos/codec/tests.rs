@@ -8,10 +8,7 @@ use kerbcore::crypto::{aes_cts_decrypt, aes_cts_encrypt, dk, nfold};
 use super::{ENCTYPES, Key, decode, encode, fuzz};
 
 fn hex(text: &str) -> Vec<u8> {
-    (0..text.len())
-        .step_by(2)
-        .map(|at| u8::from_str_radix(&text[at..at + 2], 16).unwrap())
-        .collect()
+    hex::decode(text).unwrap()
 }
 
 /// RFC 3961, appendix A.1.
