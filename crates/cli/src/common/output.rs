@@ -8,6 +8,7 @@ use formats::escape::{escape_bytes, escape_field, escape_json};
 use ops::stat_json;
 use rookeeper_client::Stat;
 use serde_json::Value;
+use unicode_width::UnicodeWidthStr;
 
 use crate::common::dump;
 
@@ -121,10 +122,13 @@ pub(crate) fn show_bytes(bytes: u64) -> String {
 
 /// Formats each row as a line, with every column as wide as its widest cell.
 pub(crate) fn align_columns<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
-    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    let width = |column: usize| rows.iter().map(|row| row[column].width()).max().unwrap_or(0);
     let widths: [usize; N] = std::array::from_fn(width);
     let line = |row: &[String; N]| {
-        let cells = row.iter().enumerate().map(|(n, cell)| format!("{cell:0$}", widths[n]));
+        // `format!` pads by characters, but a Chinese character takes two columns.
+        let pad =
+            |(cell, width): (&String, usize)| cell.clone() + &" ".repeat(width - cell.width());
+        let cells = row.iter().zip(widths).map(pad);
         cells.collect::<Vec<_>>().join("  ").trim_end().to_owned()
     };
     rows.iter().map(line).collect()
@@ -133,6 +137,12 @@ pub(crate) fn align_columns<const N: usize>(rows: &[[String; N]]) -> Vec<String>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn columns_are_aligned_by_their_width_on_a_terminal() {
+        let rows = [["/配置", "1"], ["/café", "2"], ["/a", "3"]].map(|row| row.map(String::from));
+        assert_eq!(align_columns(&rows), ["/配置  1", "/café  2", "/a     3"]);
+    }
 
     #[test]
     fn json_output_always_includes_stat() {
