@@ -16,6 +16,7 @@
 //! - `limits_file`, `limits_place`: parse and find the file of client limits.
 
 mod address;
+mod duration;
 mod error;
 #[cfg(test)]
 mod fixtures;
@@ -38,6 +39,7 @@ mod whitelist;
 mod windows_paths;
 mod word;
 
+pub use duration::parse_duration;
 pub use error::{ConfigError, USAGE};
 pub use formats::properties::{Entry, MalformedEscape, Properties};
 pub use host_env::{HostEnv, SystemEnv};

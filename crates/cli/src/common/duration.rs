@@ -5,8 +5,6 @@
 
 use std::time::Duration;
 
-use jiff::{Span, SpanRelativeTo};
-
 const EXPECTED: &str = "expected seconds, or a duration such as 500ms, 30s, 5m or 2h";
 
 /// Parses `30`, `0.5`, `500ms`, `5m` or `1h30m`. A day has 24 hours.
@@ -19,9 +17,7 @@ pub fn parse(text: &str) -> Result<Duration, &'static str> {
         return Duration::try_from_secs_f64(seconds).map_err(|_| EXPECTED);
     }
 
-    let span: Span = text.parse().map_err(|_| EXPECTED)?;
-    let signed = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| EXPECTED)?;
-    Duration::try_from(signed).map_err(|_| EXPECTED)
+    config::parse_duration(text).ok_or(EXPECTED)
 }
 
 /// Like [`parse`], for a timeout or an interval: at least a millisecond, and short enough to be

@@ -1,10 +1,10 @@
 //! What a server keeps for `rookeeper history`.
 
-use jiff::{Span, SpanRelativeTo};
 use storage::HistoryRetention;
 
 use super::limits::parse_size;
 use super::prelude::*;
+use crate::parse_duration;
 
 topic! { "History";
     /// How far back autopurge [keeps snapshots and logs](../operations/history.md#retention), such
@@ -68,12 +68,10 @@ pub(crate) fn warn_if_unused(settings: &Settings, config: &ServerConfig) {
 }
 
 fn parse_duration_ms(text: &str) -> Option<i64> {
-    let span = match text.trim() {
-        "" | "0" => Span::new(),
-        text => text.parse().ok()?,
-    };
-    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-    duration.as_millis().try_into().ok().filter(|ms| *ms >= 0)
+    match text.trim() {
+        "" | "0" => Some(0),
+        text => parse_duration(text)?.as_millis().try_into().ok(),
+    }
 }
 
 #[cfg(test)]

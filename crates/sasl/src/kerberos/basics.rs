@@ -4,6 +4,8 @@ use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use jiff::civil::{DateTime, date};
+
 use super::codec::{Authenticator, Key, NT_PRINCIPAL, NT_SRV_INST, PrincipalName, Ticket, encode};
 use crate::{Error, Result, bail, random};
 
@@ -149,18 +151,12 @@ pub(crate) fn timestamp() -> (String, i32) {
 
 /// Parses `YYYYMMDDHHMMSSZ` into Unix seconds.
 pub(crate) fn parse_time(text: &str) -> Result<u64> {
-    let seconds = || {
-        let field = |start, end| text.get(start..end)?.parse::<u64>().ok();
-        // Years are counted from March, so that a leap day comes last.
-        let months = (field(0, 4)? * 12 + field(4, 6)?).checked_sub(3)?;
-        let year = months / 12;
-        let month = months % 12;
-        let days = year * 365 + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5;
-        let days = (days + field(6, 8)?).checked_sub(719_469)?;
-        Some(days * 86_400 + field(8, 10)? * 3600 + field(10, 12)? * 60 + field(12, 14)?)
-    };
+    // `Timestamp` lacks the last day of the year 9999, which can stand for "never".
+    let time = DateTime::strptime("%Y%m%d%H%M%SZ", text).ok();
+    let since_epoch = time.map(|time| time.duration_since(date(1970, 1, 1).into()));
+    let seconds = since_epoch.and_then(|it| u64::try_from(it.as_secs()).ok());
 
-    let canonical = seconds().filter(|&seconds| encode::time(seconds) == text);
+    let canonical = seconds.filter(|&seconds| encode::time(seconds) == text);
     canonical.ok_or_else(|| Error::new("malformed Kerberos time"))
 }
 

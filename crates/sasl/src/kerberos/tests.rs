@@ -212,7 +212,7 @@ fn kdcs_are_looked_up_in_dns_unless_krb5_conf_forbids_it() {
 
 #[test]
 fn times_are_parsed_strictly() {
-    for seconds in [0, 951_782_400, 1_798_274_892, 4_107_542_399] {
+    for seconds in [0, 951_782_400, 1_798_274_892, 4_107_542_399, 253_402_300_799] {
         assert_eq!(parse_time(&encode::time(seconds)), Ok(seconds));
     }
     for text in ["", "20260230000000Z", "19690101000000Z", "202€01000000Z", "00000000000000Z"] {
