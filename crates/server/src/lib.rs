@@ -19,7 +19,6 @@
 //! - `net/`: every connection's `Transport` and `SendBuffer`, and the `Services` that they share.
 //! - `net/tls/`: encryption, and handshakes, which run on blocking threads.
 //! - `memory/`: the memory limit, and each queue's share of it.
-//! - `metrics/`: the registry, with ZooKeeper's metric names.
 //! - `clock`: the time for the core, `engine` and `storage`.
 //! - `capture`: parses and prints recorded traffic between members.
 
@@ -43,13 +42,11 @@ mod net;
 pub mod capture;
 mod clock;
 mod memory;
-pub mod metrics;
 mod runtime;
 pub mod version;
 
 pub use admin::commands::fuzz_admission;
 pub use admin::four_letter;
-pub use admin::jmx::{JmxRules, fuzz_jmx_rules};
 pub use admin::status_reader::StatusReader;
 pub use audit::AUDIT_TARGET;
 pub use config;

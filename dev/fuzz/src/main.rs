@@ -119,7 +119,7 @@ pub const TARGETS: &[Target] = &[
         run: client_input::client_properties,
         examples: client_input::client_property_files,
     },
-    Target { name: "jmx-rules", run: server::fuzz_jmx_rules, examples: text::jmx_rule_files },
+    Target { name: "jmx-rules", run: metrics::jmx::fuzz_jmx_rules, examples: text::jmx_rule_files },
     Target { name: "config-node", run: client_input::config_node, examples: text::member_lists },
     Target { name: "log", run: files::log, examples: files::logs },
     Target { name: "snapshot", run: files::snapshot, examples: files::snapshots },

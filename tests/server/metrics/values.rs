@@ -15,8 +15,8 @@ use harness::admin::{
 use harness::client::{Session, create_body, encoded, watch_body};
 use harness::ensemble::Ensemble;
 use harness::{Kind, Server, ports, wait_until, workspace};
+use metrics::OwnMetric;
 use rustix::process::Signal;
-use server::metrics::OwnMetric;
 use wire::{AuthPacket, CreateMode, OpCode, ReplyHeader, RequestHeader};
 
 /// The metrics that need TLS or a damaged server, each with the test that moves it.

@@ -24,12 +24,13 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("tls", &["platform"]),
     ("engine", &["node", "storage", "tree", "wire", "base"]),
     ("httpd", &["platform"]),
+    ("metrics", &["platform", "formats", "tree", "wire", "base"]),
     ("config", &["platform", "formats", "httpd", "node", "sasl", "storage", "tls", "tree", "base"]),
     (
         "server",
         &[
-            "platform", "formats", "config", "engine", "httpd", "inspect", "node", "sasl",
-            "storage", "tls", "tree", "wire", "base",
+            "platform", "formats", "config", "engine", "httpd", "inspect", "metrics", "node",
+            "sasl", "storage", "tls", "tree", "wire", "base",
         ],
     ),
     ("session", &["wire", "base"]),
@@ -65,7 +66,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "rookeeper",
         &[
             "platform", "formats", "command", "config", "image", "inspect", "server", "cli",
-            "bench", "ops", "console", "client", "storage", "tls", "tree",
+            "bench", "metrics", "ops", "console", "client", "storage", "tls", "tree",
         ],
     ),
 ];

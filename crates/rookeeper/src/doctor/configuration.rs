@@ -3,7 +3,8 @@
 use command::CommandResult;
 use config::{JmxExporter, LimitsPlace, ServerConfig, Severity, limits_file};
 use formats::finding::{Finding, Kind};
-use server::{EarlierServer, JmxRules};
+use metrics::jmx::JmxRules;
+use server::EarlierServer;
 
 use super::arguments::Request;
 use super::members;

@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use cli::common::server_config::read_command_line;
 use config::{Charset, CommandLine, JavaComparison, JavaProcess, LogFormat, ServerConfig};
 use formats::finding::{Finding, Kind};
+use metrics::jmx::JmxRules;
 use ops::members::parse_release;
 use platform::process::Process;
-use server::{DoctorReport, JmxRules};
+use server::DoctorReport;
 
 use super::ensemble_check::Release;
 use super::report::{Check, Report};

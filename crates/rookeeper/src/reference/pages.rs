@@ -13,7 +13,7 @@ use command::options::OptionSpec;
 use config::table::{self, Key, Scope, Support};
 use harness::reference::check_sections;
 use harness::workspace::root;
-use server::metrics::{
+use metrics::{
     Counter, CounterSet, GAUGES, OpCount, Operation, OwnMetric, Refusal, Summary, SummarySet,
 };
 
@@ -144,7 +144,7 @@ fn label_table<'t>(label: &str, values: impl Iterator<Item = (&'t str, &'t str)>
 
 /// Returns the Rust code below `path`, without tests and without the definitions of the metrics.
 fn product_code(path: &Path) -> String {
-    if ["tests", "tests.rs", "metrics/names.rs"].iter().any(|name| path.ends_with(name)) {
+    if ["tests", "tests.rs", "metrics/src/names.rs"].iter().any(|name| path.ends_with(name)) {
         String::new()
     } else if path.is_dir() {
         fs::read_dir(path).unwrap().map(|entry| product_code(&entry.unwrap().path())).collect()

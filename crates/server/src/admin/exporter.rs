@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use metrics::{Family, Metrics, QuantileWindow, gauge, process_families, render_text};
 use parking_lot::Mutex;
 
 use super::lanes::Lane;
@@ -11,7 +12,6 @@ use super::views::Mode;
 use crate::clock::Clock;
 use crate::config::Prometheus;
 use crate::http::{Handler, Request, Response, StatusCode, respond, respond_text};
-use crate::metrics::{Family, Metrics, QuantileWindow, gauge, process_families, render_text};
 
 pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 

@@ -3,13 +3,13 @@
 
 use base::ServerId;
 use formats::finding::Kind;
+use metrics::{Family, OwnMetric, Rates, Sample, approximate};
 use node::ServerMode;
 use storage::DiskSpace;
 
 use super::status::StatusCollector;
 use crate::driver::Driver;
 use crate::driver::compactor::tree_bytes;
-use crate::metrics::{Family, OwnMetric, Rates, Sample, approximate};
 
 /// The number of busiest paths, and of busiest clients, that are exported.
 const BUSIEST_EXPORTED: usize = 10;

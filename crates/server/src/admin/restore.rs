@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 use std::{fmt, sync};
 
 use base::{Epoch, Zxid};
+use metrics::Summary;
 use node::{Input, RestoreOutcome, ServerMode};
 use storage::{Compression, RealDisk, SnapshotFile};
 use tree::Tree;
 
 use crate::driver::Driver;
-use crate::metrics::Summary;
 use crate::runtime::random_seed;
 
 /// The longest wait for the new epoch, which includes sending the snapshot to a quorum.

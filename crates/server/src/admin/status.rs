@@ -7,6 +7,10 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use base::{Now, ServerId, SessionId, Zxid};
+use metrics::{
+    BusiestView, ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota,
+    QuorumGauges, SessionGauges, TreeGauges, namespace,
+};
 use node::{ServerCore, ServerMode};
 use storage::{RealDisk, SnapshotFile, valid_snapshots};
 use tree::{AclList, ConnId, SessionTracker};
@@ -23,10 +27,6 @@ use crate::driver::membership::MembershipView;
 use crate::driver::{Driver, DriverState};
 use crate::health::Health;
 use crate::memory::MemoryBudget;
-use crate::metrics::{
-    BusiestView, ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota,
-    QuorumGauges, SessionGauges, TreeGauges, namespace,
-};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
 use crate::net::services::Services;

@@ -7,12 +7,12 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use base::{ServerId, SessionId, Zxid};
+use metrics::{Entry, Value};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use wire::OpCode;
 
 use crate::driver::membership::MembershipView;
-use crate::metrics::{Entry, Value};
 
 /// The mode of a server that is serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
+use metrics::{Counter, Metrics, Refusal};
 use node::ConnectionState;
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
@@ -25,7 +26,6 @@ use crate::client::startup_port::Waiting;
 use crate::config::Listen;
 use crate::driver::Driver;
 use crate::memory::{guaranteed_connections, headroom};
-use crate::metrics::{Counter, Metrics, Refusal};
 use crate::net::buffer_pool::BufferPool;
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::listener::ACCEPT_RETRY;

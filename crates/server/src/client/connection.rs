@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::{Duration, Instant};
 
+use metrics::{Counter, Recorder, Refusal, Sampler};
 use node::{ClientConnection, ClientInput, Input, Pause, Step, Ticket};
 use tokio::time::{Sleep, sleep};
 
@@ -20,7 +21,6 @@ use crate::client::scheduler::{Scheduler, Turn};
 use crate::client::timer::WakeTimer;
 use crate::driver::{Driver, Event, Message};
 use crate::memory::{InputPermit, MemoryBudget, UNCOUNTED_BYTES};
-use crate::metrics::{Counter, Recorder, Refusal, Sampler};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::outbox::Flushed;
 use crate::net::services::Services;

@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use base::SessionId;
 use formats::member_report::{Directories, MemberReport, Question};
+use metrics::{Counter, Recorder, Refusal, SampledRequest, Summary};
 use node::{
     ClientError, ClientInput, Completion, ConnectionEvent, ConnectionHost, DirectReads, Handshake,
     Input, LARGE_REQUEST_BYTES, Replica, SaslExchange, SaslStep, ServerMode, WordMatch,
@@ -20,7 +21,6 @@ use crate::admin::status::StatusCollector;
 use crate::client::connection::{ConnectionContext, WorkerContext};
 use crate::client::operators;
 use crate::driver::Message;
-use crate::metrics::{Counter, Recorder, Refusal, SampledRequest, Summary};
 use crate::net::connection_handle::{ConnectionHandle, TimedRequest};
 use crate::net::slow_log::{Subject, Timeline};
 use crate::net::throttle::ConnectKind;

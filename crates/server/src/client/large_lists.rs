@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
 use base::SessionId;
+use metrics::Recorder;
 use node::ListMonitor;
 
 use crate::client::connection::ConnectionContext;
-use crate::metrics::Recorder;
 use crate::net::log_limits::shorten_path;
 
 /// The minimum time between two lines. A directory stays large for days, and clients poll it.

@@ -1,9 +1,9 @@
 //! The services that a connection's client limits need.
 
+use metrics::Refusal;
 use node::{ConnectionHost, LimitEvent, LimitHost, LimitTable};
 
 use crate::client::host::Host;
-use crate::metrics::Refusal;
 use crate::net::client_limits::ClientLimits;
 
 impl Host<'_> {

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use metrics::{Counter, Metrics, Refusal};
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::config::{ClientTls, Listen};
 use crate::memory::MemoryBudget;
-use crate::metrics::{Counter, Metrics, Refusal};
 use crate::net::services::Services;
 use crate::net::tls::{self, TlsEndpoint};
 use crate::net::transport::Transport;

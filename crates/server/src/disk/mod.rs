@@ -15,6 +15,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use engine::{DiskHost, DiskWorker, LiveSnapshot, Message, Synced, Work};
+use metrics::{Counter, Summary};
 use node::zab::Membership;
 use node::{DiskEvent, DiskOp, Input, LogPosition, Reload};
 use storage::{ChunkSynced, Error, SharedDiskThrottle, SnapshotFile, Throttle, ThrottleStep};
@@ -26,7 +27,6 @@ use self::watermark_schedule::WatermarkSchedule;
 use crate::config::ServerConfig;
 use crate::driver::Driver;
 use crate::memory::MemoryBudget;
-use crate::metrics::{Counter, Summary};
 use crate::net::tls::stream::DeferEncryption;
 
 /// How often an idle disk thread checks whether a snapshot is due, once enough has been logged.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use metrics::Summary;
 use node::Completion;
 use tree::ConnId;
 use wire::OpCode;
 
 use super::shell::DriverShell;
-use crate::metrics::Summary;
 use crate::net::connection_handle::ConnectionStats;
 
 /// The longest run. The connection's task cannot count its input while a run is recorded.

@@ -1,9 +1,8 @@
 //! Times a member's way from an election to serving. Published alerts rely on which role records
 //! which metric, so that is as in Java.
 
+use metrics::{Counter, Recorder, Summary};
 use node::ServerMode;
-
-use crate::metrics::{Counter, Recorder, Summary};
 
 /// When each step began, on the monotonic clock.
 #[derive(Clone, Copy, Default)]
@@ -71,8 +70,9 @@ pub(super) fn sample_since(to: &Recorder, summary: Summary, since_ms: Option<i64
 
 #[cfg(test)]
 mod tests {
+    use metrics::Metrics;
+
     use super::*;
-    use crate::metrics::Metrics;
 
     #[test]
     fn an_outage_lasts_through_failed_attempts_and_read_only_mode() {

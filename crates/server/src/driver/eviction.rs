@@ -2,13 +2,13 @@
 
 use std::sync::atomic::Ordering;
 
+use metrics::Refusal;
 use node::ServerMode;
 use tree::{ConnId, Watches};
 
 use crate::driver::Driver;
 use crate::driver::compactor::tree_size;
 use crate::memory::{MemoryBudget, guaranteed_connections, guaranteed_sessions, headroom};
-use crate::metrics::Refusal;
 use crate::net::connection_handle::ConnectionHandle;
 
 /// The typical size of a watch on a znode that many clients watch.

@@ -4,8 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use base::{ServerId, Zxid};
-
-use crate::metrics::{Recorder, SummarySet};
+use metrics::{Recorder, SummarySet};
 
 /// Milliseconds with proposals that are remembered. An older proposal gets the oldest known time.
 const TIMES_MAX: usize = 16 << 10;
@@ -111,8 +110,9 @@ fn elapsed(since_ms: i64, now_ms: i64) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use metrics::Metrics;
+
     use super::*;
-    use crate::metrics::Metrics;
 
     const fn zxid(counter: i64) -> Zxid {
         Zxid((3 << 32) + counter)

@@ -45,6 +45,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
 use engine::{Engine, Inbox, Shared};
+use metrics::{Busiest, Counter, Metrics, Recorder};
 use node::{Input, LogPosition, PeerInput, PeerMessage, ServerMode};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot, watch};
@@ -65,7 +66,6 @@ use self::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::clock::Clock;
 use crate::memory::Memory;
-use crate::metrics::{Busiest, Counter, Metrics, Recorder};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
 use crate::net::slow_log::SlowLog;
@@ -203,7 +203,7 @@ impl Driver {
             flush_queue: FlushQueue::default(),
             clock,
             metrics,
-            busiest: Arc::new(Mutex::new(Busiest::new())),
+            busiest: Arc::new(Mutex::new(Busiest::default())),
             slow_log: SlowLog::default(),
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use base::{SessionId, Zxid};
+use metrics::{Counter, CounterSet, Refusal, Summary, namespace};
 use node::{
     Admission, ClientWrite, Completion, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
     Replica, SlowRequest,
@@ -13,7 +14,6 @@ use wire::{ErrorCode, EventType, LogEntry, TxnHeader};
 
 use super::shell::DriverShell;
 use crate::audit::Tracker;
-use crate::metrics::{Counter, CounterSet, Refusal, Summary, namespace};
 use crate::net::traffic::{record_read, record_write};
 
 impl DriverShell<'_> {

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::{Now, ServerId, Zxid};
+use metrics::{Counter, Metrics, Recorder, Summary};
 use node::zab::Packet;
 use node::{AppendBatch, DiskOp, Effect, Input, PeerInput, PeerMessage, ServerCore, ServerMode};
 use wire::{LeaseRequest, Limits, Reader, TxnHeader};
@@ -12,7 +13,6 @@ use super::election_times::{ElectionTimes, sample_since};
 use super::follower_lag::FollowerLag;
 use super::links::PeerLinks;
 use super::shell::Connections;
-use crate::metrics::{Counter, Metrics, Recorder, Summary};
 
 /// Maximum number of proposal batches that are timed at once.
 const PROPOSED_MAX: usize = 4096;

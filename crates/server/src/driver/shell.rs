@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use base::{Now, ServerId};
 use engine::Shell;
+use metrics::{Counter, Recorder};
 use node::{DiskOp, Effect, Input, PeerInput, PeerMessage, ServerCore, ServerMode, Sink};
 use parking_lot::Mutex;
 use tree::ConnId;
@@ -18,7 +19,6 @@ use super::state_log::StateLog;
 use super::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::driver::{Driver, Event};
-use crate::metrics::{Counter, Recorder};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
 

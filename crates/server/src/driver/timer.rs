@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::{Duration, Instant};
 
+use metrics::{Metrics, Summary};
 use platform::timer::Timer;
 use tokio::sync::{Notify, watch};
 
 use super::Driver;
 use super::compactor::Compactor;
-use crate::metrics::{Metrics, Summary};
 use crate::runtime::{Stage, closing};
 
 /// The longest interval between ticks, in milliseconds.

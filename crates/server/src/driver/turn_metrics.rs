@@ -7,13 +7,12 @@
 
 use std::time::Instant;
 
+use metrics::{Counter, Recorder, Summary};
 use node::zab::Packet;
 use node::{
     ClientInput, Completion, ConnectionState, Input, PeerInput, PeerMessage, ServerCore, ServerMode,
 };
 use wire::OpCode;
-
-use crate::metrics::{Counter, Recorder, Summary};
 
 /// The counts and times of one turn.
 pub(crate) struct TurnMetrics<'r> {

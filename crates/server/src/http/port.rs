@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use httpd::Service;
+use metrics::{Counter, Metrics};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::spawn_local;
 use tokio::time::{sleep, timeout};
@@ -14,7 +15,6 @@ use tokio::time::{sleep, timeout};
 use super::Handler;
 use super::connection::HttpConnection;
 use crate::memory::MemoryBudget;
-use crate::metrics::{Counter, Metrics};
 use crate::net::listen_address::ListenAddress;
 use crate::net::listener::{ACCEPT_RETRY, ConnectionTasks};
 use crate::net::log_limits::{HandshakeFailures, LogLimiter};

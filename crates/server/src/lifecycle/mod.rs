@@ -25,6 +25,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use engine::{DiskQueue, EngineSettings};
+use metrics::Metrics;
 use node::PeerInput;
 use node::zab::Input;
 use storage::{DataDirectory, Origin, Recovered};
@@ -50,7 +51,6 @@ use crate::disk::purge::spawn_purge;
 use crate::disk::writers::WritersThread;
 use crate::driver::Driver;
 use crate::health::spawn_monitor;
-use crate::metrics::Metrics;
 use crate::net::tls::ServerTls;
 use crate::quorum::{QuorumTasks, announce_loading};
 use crate::runtime::{Stage, random_seed, single_threaded};

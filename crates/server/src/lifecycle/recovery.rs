@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use engine::EngineSettings;
+use metrics::{Counter, Metrics, Summary};
 use storage::{Case, DataDirectory, Origin, Progress, Recovered};
 
 use crate::config::ServerConfig;
 use crate::lifecycle::ServerError;
 use crate::lifecycle::auth_gaps;
 use crate::lifecycle::systemd::ServiceManager;
-use crate::metrics::{Counter, Metrics, Summary};
 
 /// Interval between progress reports, in the log and to systemd.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);

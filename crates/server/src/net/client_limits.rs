@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use metrics::{Family, OwnMetric, Sample, approximate};
 use node::{LimitKind, LimitRule, LimitTable};
 use parking_lot::Mutex;
 
 use super::connection_handle::ConnectionHandle;
 use crate::memory::MemoryBudget;
-use crate::metrics::{Family, OwnMetric, Sample, approximate};
 
 /// How long a client is listed after it has exceeded a limit.
 const LISTED_MS: i64 = 60_000;
@@ -127,8 +127,9 @@ impl ClientLimits {
 
 #[cfg(test)]
 mod tests {
+    use metrics::render_text;
+
     use super::*;
-    use crate::metrics::render_text;
 
     #[test]
     fn the_series_of_limited_clients_are_bounded_and_released() {

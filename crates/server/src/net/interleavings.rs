@@ -10,6 +10,7 @@ use std::io::{self, ErrorKind};
 use std::net::Shutdown;
 use std::sync::Arc;
 
+use metrics::{Metrics, Recorder};
 use shuttle::scheduler::RandomScheduler;
 use shuttle::sync::mpsc::{Receiver, Sender, channel};
 use shuttle::sync::{Mutex, atomic};
@@ -20,7 +21,6 @@ use super::buffer_pool::BufferPool;
 use super::outbox::{Flushed, Outbox};
 use super::send_buffer::Socket;
 use crate::memory::OutputBudget;
-use crate::metrics::{Metrics, Recorder};
 
 /// Capital letters are writes, and the others are reads. The reply to a request is its letter.
 const REQUESTS: &[u8] = b"AbCDef";

@@ -8,11 +8,11 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::Instant;
 
+use metrics::Recorder;
 use node::{OUTPUT_SHARE_BYTES_MAX, ReplyTail, WideReplies};
 use wire::Record;
 
 use crate::memory::{OutputBudget, OutputUsage};
-use crate::metrics::Recorder;
 use crate::net::buffer_pool::BufferPool;
 use crate::net::output_queue::OutputQueue;
 use crate::net::send_buffer::{SendBuffer, Socket};

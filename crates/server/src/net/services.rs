@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
+use metrics::Busiest;
 use parking_lot::Mutex;
 
 use super::client_limits::ClientLimits;
 use super::log_limits::IntervalLimiter;
 use super::throttle::ConnectionThrottle;
 use super::tls::ServerTls;
-use crate::metrics::Busiest;
 
 pub(crate) struct Services {
     pub(crate) tls: ServerTls,

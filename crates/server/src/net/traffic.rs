@@ -1,10 +1,9 @@
 //! Records traffic metrics for replies, events, reads and writes.
 
 use bstr::ByteSlice;
+use metrics::{Counter, Recorder, SummarySet};
 use tree::{Change, ChangeKind};
 use wire::{ReplyHeader, path};
-
-use crate::metrics::{Counter, Recorder, SummarySet};
 
 /// The wire size of a stat, which is added to the size of each read.
 const STAT_BYTES: usize = 68;
@@ -82,8 +81,9 @@ fn namespace(path: &[u8]) -> Option<&[u8]> {
 
 #[cfg(test)]
 mod tests {
+    use metrics::Metrics;
+
     use super::*;
-    use crate::metrics::Metrics;
     use base::Zxid;
     use wire::{EventType, WatcherEvent, write_reply};
 

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use base::Zxid;
 use engine::LiveSnapshot;
+use metrics::{Counter, Summary};
 use node::zab::{Comparison, Input, Packet};
 use node::{Entry, PeerInput, PeerMessage, lists_secure_port};
 use storage::{LogCursor, SnapshotSource, send_snapshot};
@@ -14,7 +15,6 @@ use super::snapshot::REPORT_INTERVAL;
 use crate::driver::Driver;
 use crate::driver::compactor::tree_bytes;
 use crate::memory::MemoryBudget;
-use crate::metrics::{Counter, Summary};
 use crate::net::link::{Link, SyncWriter};
 
 /// Size of each write of a DIFF.

@@ -1,12 +1,12 @@
 //! The `busiest` command, which Apache ZooKeeper does not have (C-119): the paths, client addresses
 //! and sessions with the most requests.
 
+use metrics::Rates;
 use serde::Serialize;
 
 use super::reply::{Refusal, Reply};
 use crate::admin::status::StatusCollector;
 use crate::http::{Request, Response, StatusCode};
-use crate::metrics::Rates;
 
 const LIMIT_DEFAULT: usize = 10;
 const LIMIT_MAX: usize = 100;

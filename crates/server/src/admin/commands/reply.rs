@@ -2,13 +2,13 @@
 
 use std::io::{self, Write};
 
+use metrics::JavaDouble;
 use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
 use crate::admin::lanes::ReportError;
 use crate::http::{BodyError, Response, StatusCode, respond};
 use crate::memory::headroom;
-use crate::metrics::JavaDouble;
 
 /// Why a command was not executed. Unlike in Java, a refusal always has a text (C-110).
 #[derive(Debug, PartialEq, Eq)]

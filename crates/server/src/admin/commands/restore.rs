@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use base::Zxid;
+use metrics::Counter;
 use platform::file::{free_and_total_bytes, parent, write_options};
 use serde_json::json;
 use storage::Layout;
@@ -18,7 +19,6 @@ use crate::admin::restore::{RestoreError, check_server, restore};
 use crate::admin::status::StatusCollector;
 use crate::driver::Driver;
 use crate::http::{Request, Response, StatusCode};
-use crate::metrics::Counter;
 
 /// The file in `dataDir` that takes the body.
 fn spool_path(layout: &Layout) -> PathBuf {

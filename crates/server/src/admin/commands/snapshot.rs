@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use base::Zxid;
 use httpd::header::HeaderValue;
+use metrics::Counter;
 use storage::SnapshotFile;
 use tokio::time::timeout;
 
@@ -12,7 +13,6 @@ use super::AdminServer;
 use super::reply::{Refusal, Reply};
 use crate::admin::status::StatusCollector;
 use crate::http::{Body, Request, Response, StatusCode, respond};
-use crate::metrics::Counter;
 
 /// The limit on waiting for a snapshot in progress and then writing a new one.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(3600);

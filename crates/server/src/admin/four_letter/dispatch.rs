@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use formats::member_report::{MemberReport, Question};
+use metrics::{Counter, resident_bytes};
 use tree::ConnId;
 
 use super::cause::{recheck, report_findings};
@@ -19,7 +20,6 @@ use crate::admin::lanes::Lane;
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{DumpView, Mode, MonitorView};
 use crate::memory::headroom;
-use crate::metrics::{Counter, resident_bytes};
 
 /// The text after `srvr` that asks for the start of the history.
 const HISTORY: &[u8] = Question::History.suffix();

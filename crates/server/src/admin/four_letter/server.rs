@@ -3,11 +3,11 @@
 use std::fmt::{self, Write};
 
 use base::{ServerId, Zxid};
+use metrics::{Entry, JavaDouble};
 
 use super::text::BoundedText;
 use crate::admin::environment::Environment;
 use crate::admin::views::{BufferSizes, ConfView, DirsView, LatencyView, Mode, ServerView};
-use crate::metrics::{Entry, JavaDouble};
 
 /// Writes the output of `srvr`: the server's status.
 ///
@@ -43,7 +43,7 @@ pub(super) fn write_state(out: &mut BoundedText, server: &ServerView<'_>) -> fmt
 }
 
 /// Writes the output of `mntr`: the version, the mode, an observer's leader, and the entries of a
-/// [`crate::metrics::Snapshot`].
+/// [`metrics::Snapshot`].
 ///
 /// # Errors
 /// Returns an error if `out` is full.
@@ -122,9 +122,14 @@ pub fn hash(out: &mut BoundedText, digests: impl IntoIterator<Item = (Zxid, i64)
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use metrics::{
+        GAUGES, GaugeValues, LeaderGauges, Metrics, NamespaceQuota, QuorumGauges, ServerStats,
+    };
+
     use super::*;
     use crate::admin::four_letter::answer;
-    use crate::metrics::{GaugeValues, Metrics};
 
     pub(crate) fn view() -> ServerView<'static> {
         ServerView {
@@ -174,10 +179,30 @@ mod tests {
         let entries = Metrics::new().snapshot().entries(&GaugeValues::default());
         let text = answer(usize::MAX, |out| mntr(out, "3.9.5-x", Mode::Standalone, None, &entries));
         let keys: Vec<_> = text.lines().map(|line| line.split_once('\t').unwrap().0).collect();
-        let java = include_str!("../../metrics/fixtures/standalone-mntr-keys.txt");
+        let java = include_str!("../../../../metrics/src/fixtures/standalone-mntr-keys.txt");
         assert_eq!(keys, java.lines().collect::<Vec<_>>());
         assert!(text.starts_with("zk_version\t3.9.5-x\nzk_server_state\tstandalone\n"));
         assert!(text.contains("\nzk_avg_latency\t0.0\n"));
+    }
+
+    #[test]
+    fn every_gauge_is_documented() {
+        let gauges = GaugeValues {
+            quotas: vec![NamespaceQuota { namespace: "KEY".into(), ..NamespaceQuota::default() }],
+            quorum: Some(QuorumGauges {
+                size: 3,
+                leader: Some(LeaderGauges::default()),
+                served_observers: None,
+            }),
+            client_port_cert_expiry_seconds: Some(1),
+            quorum_cert_expiry_seconds: Some(1),
+            ..GaugeValues::default()
+        };
+        let entries = gauges.entries(&ServerStats::default());
+        let leader = Some(base::ServerId(1));
+        let text = answer(usize::MAX, |out| mntr(out, "", Mode::Observer, leader, &entries));
+        let names = text.lines().filter_map(|line| line.strip_prefix("zk_")?.split('\t').next());
+        assert_eq!(names.collect::<BTreeSet<_>>(), GAUGES.iter().map(|(name, _)| *name).collect());
     }
 
     #[test]

@@ -3,11 +3,11 @@
 
 use formats::member_report::MemberReport;
 use formats::usage::{DiskUsage, Timings, Usage};
+use metrics::{Counter, Snapshot, Summary, resident_bytes};
 use storage::DiskSpace;
 
 use super::{NOT_SERVING, answer, srvr};
 use crate::admin::status::StatusCollector;
-use crate::metrics::{Counter, Snapshot, Summary, resident_bytes};
 
 /// Returns the reply to `srvr`, followed by the usage. A server without a quorum has one too.
 pub(crate) fn answer_usage(status: &StatusCollector) -> String {

@@ -1,115 +1,22 @@
 //! ZooKeeper's beans and their attributes, from the server's status. Those of connections are
 //! left out, and so are the settings of Java's throttlers, batches and caches.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use base::ServerId;
 use jiff::Timestamp;
+use metrics::jmx::{Bean, Value};
 use node::zab::{MemberAddress, PeerAddress};
 
 use crate::admin::status::StatusCollector;
 use crate::admin::views::{BufferSizes, DirsView, Mode, ServerView};
 use crate::config::ServerConfig;
 use crate::driver::membership::MembershipView;
-use crate::metrics::{JavaDouble, approximate};
-
-pub(super) const DOMAIN: &str = "org.apache.ZooKeeperService";
 
 /// The number of fast leader election, the only algorithm.
 const ELECTION_TYPE: i64 = 3;
-
-pub(super) struct Bean {
-    /// The values of `name0`, `name1` and so on.
-    pub(super) names: Vec<String>,
-    pub(super) attributes: Vec<(&'static str, Value)>,
-}
-
-impl Bean {
-    pub(super) fn named(names: &[&str]) -> Bean {
-        Bean { names: names.iter().map(ToString::to_string).collect(), attributes: Vec::new() }
-    }
-
-    fn child(&self, name: &str) -> Bean {
-        Bean { names: [&self.names[..], &[name.to_owned()]].concat(), attributes: Vec::new() }
-    }
-
-    pub(super) fn add(&mut self, attribute: &'static str, value: impl Into<Value>) {
-        self.attributes.push((attribute, value.into()));
-    }
-
-    /// The keys and values of the bean's object name.
-    pub(super) fn properties(&self) -> impl Iterator<Item = (String, &str)> {
-        self.names.iter().enumerate().map(|(index, name)| (format!("name{index}"), name.as_str()))
-    }
-}
-
-/// `Display` gives Java's text, which the patterns see.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Value {
-    Integer(i64),
-    Decimal(f64),
-    Boolean(bool),
-    Text(String),
-}
-
-impl Value {
-    /// The value of a series. Text has none, and the factor does not apply to a boolean.
-    pub(super) fn scaled(&self, factor: f64) -> Option<f64> {
-        match self {
-            Value::Integer(value) => {
-                let sign = if *value < 0 { -1.0 } else { 1.0 };
-                Some(sign * approximate(value.unsigned_abs()) * factor)
-            }
-            Value::Decimal(value) => Some(value * factor),
-            Value::Boolean(value) => Some(f64::from(*value)),
-            Value::Text(_) => None,
-        }
-    }
-}
-
-impl fmt::Display for Value {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Value::Integer(value) => write!(f, "{value}"),
-            Value::Decimal(value) => write!(f, "{}", JavaDouble(*value)),
-            Value::Boolean(value) => write!(f, "{value}"),
-            Value::Text(value) => f.write_str(value),
-        }
-    }
-}
-
-impl From<i64> for Value {
-    fn from(value: i64) -> Value {
-        Value::Integer(value)
-    }
-}
-
-impl From<u64> for Value {
-    fn from(value: u64) -> Value {
-        Value::Integer(value.cast_signed())
-    }
-}
-
-impl From<bool> for Value {
-    fn from(value: bool) -> Value {
-        Value::Boolean(value)
-    }
-}
-
-impl From<&str> for Value {
-    fn from(value: &str) -> Value {
-        Value::Text(value.to_owned())
-    }
-}
-
-impl From<String> for Value {
-    fn from(value: String) -> Value {
-        Value::Text(value)
-    }
-}
 
 /// The status, and the settings that it lacks.
 pub(super) struct BeanSource {

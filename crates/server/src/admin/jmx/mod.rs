@@ -4,39 +4,27 @@
 //! # Invariants
 //! - An endpoint that the file protects is not served.
 //! - The page has no path or client address, because the agent's need not have had any.
-//! - The size of a rule file, its memory and the time of a scrape are bounded.
+//! - The time of a scrape is bounded.
 
 mod beans;
-mod java_syntax;
-mod object_name;
-mod page;
-mod pattern;
-mod rule;
-mod rules;
-mod yaml;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use metrics::jmx::{JmxRules, RULES_TIMEOUT, Repeated};
+use metrics::{process_families, render_text};
 use tokio::time::timeout;
 
-use self::beans::{Bean, BeanSource};
-use self::page::Repeated;
+use self::beans::BeanSource;
 use super::exporter::CONTENT_TYPE;
 use super::lanes::Lane;
 use super::status::StatusCollector;
 use crate::config::ServerConfig;
 use crate::http::{Handler, Request, Response, StatusCode, respond, respond_text};
-use crate::metrics::{process_families, render_text};
-
-pub use self::rules::JmxRules;
 
 /// How long a scrape waits for the sizes of the directories. It goes on without them, so that a
 /// stalled disk does not hide the series that show the stall.
 const SIZES_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// How long the rules may take. It is Prometheus's default timeout for a scrape.
-const RULES_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct JmxEndpoint {
     rules: Arc<JmxRules>,
@@ -86,20 +74,5 @@ impl Handler for JmxEndpoint {
             Ok(Err(error)) => respond_text(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
             Err(error) => respond_text(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()),
         }
-    }
-}
-
-/// Reads the bytes as a rule file, and renders a page with its rules.
-pub fn fuzz_jmx_rules(bytes: &[u8]) {
-    let mut bean = Bean::named(&["ReplicatedServer_id1", "replica.1"]);
-    bean.add("TickTime", 2000_i64);
-    bean.add("Leader", true);
-    bean.add("State", "leading");
-
-    let deadline = Instant::now() + RULES_TIMEOUT;
-    if let Ok(rules) = JmxRules::parse(bytes)
-        && let Ok(families) = rules.apply(&[bean], Vec::new(), Repeated::KeepEach, deadline)
-    {
-        let _page = render_text(&families, &[]);
     }
 }

@@ -26,13 +26,17 @@ const PERIOD_MS: i64 = 30_000;
 const RECENT_PERIOD_MS: i64 = 2000;
 
 /// A request that the sampler has picked.
-pub(crate) struct SampledRequest<'r> {
-    pub(crate) op: OpCode,
-    pub(crate) body: &'r [u8],
-    pub(crate) client: IpAddr,
-    pub(crate) session: SessionId,
+pub struct SampledRequest<'r> {
+    /// The operation.
+    pub op: OpCode,
+    /// The bytes after the request header.
+    pub body: &'r [u8],
+    /// The client's address.
+    pub client: IpAddr,
+    /// The client's session.
+    pub session: SessionId,
     /// The number of requests that it stands for.
-    pub(crate) weight: u64,
+    pub weight: u64,
 }
 
 impl SampledRequest<'_> {
@@ -46,17 +50,23 @@ impl SampledRequest<'_> {
 
 /// Estimated requests per second.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub(crate) struct Rates {
-    pub(crate) reads_per_second: f64,
-    pub(crate) writes_per_second: f64,
+pub struct Rates {
+    /// The rate of reads.
+    pub reads_per_second: f64,
+    /// The rate of writes.
+    pub writes_per_second: f64,
 }
 
 /// The busiest keys, in descending order.
-pub(crate) struct BusiestView {
-    pub(crate) window_ms: i64,
-    pub(crate) paths: Vec<(String, Rates)>,
-    pub(crate) clients: Vec<(IpAddr, Rates)>,
-    pub(crate) sessions: Vec<((SessionId, IpAddr), Rates)>,
+pub struct BusiestView {
+    /// The time that the rates cover.
+    pub window_ms: i64,
+    /// By the first path of a request.
+    pub paths: Vec<(String, Rates)>,
+    /// By client address.
+    pub clients: Vec<(IpAddr, Rates)>,
+    /// By session, with its address.
+    pub sessions: Vec<((SessionId, IpAddr), Rates)>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -71,11 +81,13 @@ struct Counts {
 #[derive(Clone)]
 struct Table<K>([HashMap<K, Counts, foldhash::fast::RandomState>; 2]);
 
-impl<K: Clone + Hash + Ord> Table<K> {
-    fn new() -> Table<K> {
+impl<K> Default for Table<K> {
+    fn default() -> Table<K> {
         Table(Default::default())
     }
+}
 
+impl<K: Clone + Hash + Ord> Table<K> {
     fn add<Q>(&mut self, key: &Q, (is_write, weight): (bool, u64))
     where
         Q: Hash + Eq + ToOwned<Owned = K> + ?Sized,
@@ -131,8 +143,8 @@ impl<K: Clone + Hash + Ord> Table<K> {
 }
 
 /// The request counts of the last 30 to 60 seconds.
-#[derive(Clone)]
-pub(crate) struct Busiest {
+#[derive(Clone, Default)]
+pub struct Busiest {
     /// The number of the current period on the monotonic clock.
     period: i64,
     paths: Table<String>,
@@ -145,20 +157,8 @@ pub(crate) struct Busiest {
 }
 
 impl Busiest {
-    pub(crate) fn new() -> Busiest {
-        Busiest {
-            period: 0,
-            paths: Table::new(),
-            clients: Table::new(),
-            sessions: Table::new(),
-            recent_period: 0,
-            recent_paths: Table::new(),
-            recent_clients: Table::new(),
-        }
-    }
-
     /// Counts a request, unless it is a ping or an operator's query.
-    pub(crate) fn record(&mut self, request: &SampledRequest<'_>, now_ms: i64) {
+    pub fn record(&mut self, request: &SampledRequest<'_>, now_ms: i64) {
         if matches!(request.op, OpCode::Ping | OpCode::Admin) {
             return;
         }
@@ -175,13 +175,13 @@ impl Busiest {
     }
 
     /// Counts a connect request as a write of its address, for a live view.
-    pub(crate) fn record_handshake(&mut self, client: IpAddr, now_ms: i64) {
+    pub fn record_handshake(&mut self, client: IpAddr, now_ms: i64) {
         self.advance(now_ms);
         self.recent_clients.add(&client, (true, 1));
     }
 
     /// Returns the `limit` busiest keys of each kind.
-    pub(crate) fn into_view(mut self, limit: usize, now_ms: i64) -> BusiestView {
+    pub fn into_view(mut self, limit: usize, now_ms: i64) -> BusiestView {
         self.advance(now_ms);
         let window_ms = (now_ms - (self.period - 1).max(0) * PERIOD_MS).max(1);
         BusiestView {
@@ -193,13 +193,13 @@ impl Busiest {
     }
 
     /// Returns the `limit` busiest paths of the last seconds.
-    pub(crate) fn recent_paths(&mut self, limit: usize, now_ms: i64) -> Vec<PathRate<'static>> {
+    pub fn recent_paths(&mut self, limit: usize, now_ms: i64) -> Vec<PathRate<'static>> {
         self.advance(now_ms);
         self.recent_rates(&self.recent_paths, limit, now_ms)
     }
 
     /// Returns the `limit` busiest addresses of the last seconds, in the place of paths.
-    pub(crate) fn recent_clients(&mut self, limit: usize, now_ms: i64) -> Vec<PathRate<'static>> {
+    pub fn recent_clients(&mut self, limit: usize, now_ms: i64) -> Vec<PathRate<'static>> {
         self.advance(now_ms);
         self.recent_rates(&self.recent_clients, limit, now_ms)
     }
@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn a_busy_path_is_found_among_many_in_bounded_memory() {
-        let mut busiest = Busiest::new();
+        let mut busiest = Busiest::default();
         for n in 0..20_000 {
             record(&mut busiest, OpCode::GetData, format!("/{n}").as_bytes(), 0);
             if n % 100 == 0 {
@@ -269,7 +269,7 @@ mod tests {
 
     #[test]
     fn old_requests_leave_the_window() {
-        let mut busiest = Busiest::new();
+        let mut busiest = Busiest::default();
         record(&mut busiest, OpCode::GetData, b"/a", 10_000);
         record(&mut busiest, OpCode::SetData, b"/b", 35_000);
         assert_eq!(paths(&busiest, 50_000), [("/a".into(), 0.2, 0.0), ("/b".into(), 0.0, 0.2)]);
@@ -279,7 +279,7 @@ mod tests {
 
     #[test]
     fn a_path_is_shortened_to_valid_text() {
-        let mut busiest = Busiest::new();
+        let mut busiest = Busiest::default();
         for path in [format!("/{}", "é".repeat(500)).as_bytes(), b"relative", b"", b"\xff"] {
             record(&mut busiest, OpCode::Exists, path, 0);
         }

@@ -24,7 +24,7 @@ const BACKTRACKS_MAX: usize = 1_000_000;
 /// The rules have exceeded their time, or a match its limit of backtracking.
 #[derive(Debug, thiserror::Error)]
 #[error("the rules take too long; remove those that are not for ZooKeeper")]
-pub(super) struct TooSlow;
+pub struct TooSlow;
 
 /// A regular expression that is known to compile.
 pub(super) struct Pattern {

@@ -88,6 +88,7 @@ impl Set {
         Set::Counter(CounterSet::QuotaExceededErrorPerNamespace),
     ];
 
+    #[inline]
     const fn index(self) -> usize {
         match self {
             Set::Summary(set) => set.index(),
@@ -180,6 +181,7 @@ impl Keyed {
         Self { set, key: key.into(), cells: Cells::new(), percentiles, is_released: false.into() }
     }
 
+    #[inline]
     fn is_live(&self) -> bool {
         !self.is_released.load(Relaxed)
     }
@@ -217,6 +219,7 @@ impl Recorder {
         }
     }
 
+    #[inline]
     pub(super) fn belongs_to(&self, registry: &Arc<Registry>) -> bool {
         Arc::ptr_eq(&self.registry, registry)
     }
@@ -246,11 +249,13 @@ impl Recorder {
     }
 
     /// Records a time. Only the exported sum keeps the fraction of a millisecond.
+    #[inline]
     pub fn sample_time(&self, summary: Summary, time: Duration) {
         self.sample_times(summary, time, 1);
     }
 
     /// Records `count` equal times.
+    #[inline]
     pub fn sample_times(&self, summary: Summary, time: Duration, count: u64) {
         let us = whole_us(time);
         self.sample_many(summary, us / 1000, count);
@@ -258,6 +263,7 @@ impl Recorder {
     }
 
     /// Records a sample under a key of a set, unless that is not UTF-8.
+    #[inline]
     pub fn sample_set(&self, set: SummarySet, key: &(impl AsRef<[u8]> + ?Sized), value: u64) {
         self.with_key(Set::Summary(set), key.as_ref(), |keyed| {
             keyed.cells.record(value);
@@ -308,6 +314,7 @@ impl Recorder {
     }
 
     /// Adds the time of one such read, which stands for `weight` of them.
+    #[inline]
     pub fn direct_read_timed(&self, op: OpCode, time: Duration, weight: u64) {
         self.request_timed(op, time, weight);
         self.sample_times(Summary::ReadFinalProcTimeMs, time, weight);
@@ -328,12 +335,14 @@ impl Recorder {
     }
 
     /// Counts the TTL znodes that transactions have created and deleted.
+    #[inline]
     pub fn ttl_nodes_changed(&self, changes: TtlChanges) {
         self.add(Counter::TtlNodeCreatedCount, changes.created);
         self.add(Counter::TtlNodeDeletedCount, changes.deleted);
     }
 
     /// Records the duration of a request that stands for `weight` requests.
+    #[inline]
     pub fn request_timed(&self, op: OpCode, time: Duration, weight: u64) {
         self.shard().own.durations[Operation::of(op).index()].record(time, weight);
     }

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use super::beans::{Bean, DOMAIN, Value};
+use super::bean::{Bean, DOMAIN, Value};
 use super::pattern::{Groups, Pattern};
 use super::yaml::{Map, Node};
-use crate::metrics::Sample;
+use crate::Sample;
 
 /// The limit on the length of a name, a label or a help text, before and after its expansion.
 const TEMPLATE_BYTES_MAX: usize = 4096;

@@ -1,7 +1,7 @@
 //! Typed metric families with labels: what an exporter renders.
 //!
 //! ```
-//! use server::metrics::{Family, Sample};
+//! use metrics::{Family, Sample};
 //!
 //! let mut lag = Family::new("rookeeper_follower_lag", "Transactions that a follower lacks.");
 //! lag.insert(&[("server", "2")], Sample::Gauge(17.0));

@@ -2,7 +2,7 @@
 
 use regex_lite::{Regex, RegexBuilder};
 
-use super::beans::{Bean, DOMAIN};
+use super::bean::{Bean, DOMAIN};
 
 /// The limit on the memory of a compiled name, and so on the time that it takes per character.
 const COMPILED_BYTES_MAX: usize = 64 << 10;

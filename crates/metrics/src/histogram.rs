@@ -118,6 +118,7 @@ fn middle(bucket: usize) -> u64 {
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "callers pass values below 32")]
+#[inline]
 const fn index(value: u64) -> usize {
     value as usize
 }

@@ -7,13 +7,13 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Instant;
 
-use super::beans::{Bean, DOMAIN};
+use super::bean::{Bean, DOMAIN};
 use super::object_name::ObjectName;
 use super::page::{Page, Repeated};
 use super::pattern::TooSlow;
 use super::rule::{Attribute, Rule, Series, switch};
 use super::yaml::{self, Map, Node};
-use crate::metrics::Family;
+use crate::Family;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
@@ -98,7 +98,10 @@ impl JmxRules {
     }
 
     /// Adds the series of the beans to `families`, whose names no rule can take.
-    pub(super) fn apply(
+    ///
+    /// # Errors
+    /// Fails if the rules have not finished by the deadline.
+    pub fn apply(
         &self,
         beans: &[Bean],
         mut families: Vec<Family>,
@@ -230,7 +233,7 @@ fn excluded_attributes(keys: &Map) -> Result<Vec<(ObjectName, BTreeSet<String>)>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics::render_text;
+    use crate::render_text;
 
     /// The samples that a file gives for one bean.
     fn samples(file: &str) -> Vec<String> {

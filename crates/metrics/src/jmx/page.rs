@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::rule::{Series, SeriesType};
-use crate::metrics::Family;
+use crate::Family;
 
 const ORIGIN_LABEL: &str = "_objectname";
 
 /// What happens if several attributes give one name and the same labels.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Repeated {
+pub enum Repeated {
     /// As in the agent before 1.0, the others are dropped.
     KeepFirst,
     /// As in the agent from 1.0 on, every series of that name gets a label that names its origin.

@@ -83,7 +83,7 @@ impl QuantileWindow {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics::Metrics;
+    use crate::Metrics;
 
     #[test]
     fn old_samples_leave_the_window() {

@@ -10,6 +10,16 @@
 //! Neither touches a cache line that another core writes, so the cost per request does not grow
 //! with the number of threads. What costs more, such as a clock reading, is done per batch or for
 //! the requests that a `Sampler` picks.
+//!
+//! What the server calls for each request is `#[inline]`, so that it is also inlined without LTO.
+//!
+//! # Modules
+//! - `names`, `own_names`, `op_counts`, `gauges`: ZooKeeper's metrics and Rookeeper's own.
+//! - `registry`, `recorder`, `cells`, `own_cells`, `histogram`: the recording.
+//! - `sampler`, `busiest`: the sampled requests, and their busiest paths and clients.
+//! - `snapshot`, `window`, `value`, `decimal`: the sums over all threads, as `mntr` shows them.
+//! - `export`, `family`, `text_format`: the Prometheus page.
+//! - `jmx/`: the rules of the JMX exporter.
 
 mod busiest;
 mod cells;
@@ -18,6 +28,7 @@ mod export;
 mod family;
 mod gauges;
 mod histogram;
+pub mod jmx;
 mod names;
 mod op_counts;
 mod own_cells;
@@ -30,11 +41,9 @@ mod text_format;
 mod value;
 mod window;
 
-pub(crate) use busiest::{Busiest, BusiestView, Rates, SampledRequest};
-pub(crate) use decimal::approximate;
-pub use decimal::{JavaDouble, average};
-pub(crate) use export::resident_bytes;
-pub use export::{gauge, process_families};
+pub use busiest::{Busiest, BusiestView, Rates, SampledRequest};
+pub use decimal::{JavaDouble, approximate, average};
+pub use export::{gauge, process_families, resident_bytes};
 pub use family::{Family, LABEL_BYTES_MAX, SERIES_MAX, Sample};
 pub use gauges::{
     ConnectionGauges, FileDescriptors, GAUGES, GaugeValues, LeaderGauges, NamespaceQuota,
@@ -45,7 +54,7 @@ pub use op_counts::OpCount;
 pub use own_names::{Operation, OwnMetric, Refusal};
 pub use recorder::{Recorder, SET_KEYS_MAX};
 pub use registry::Metrics;
-pub(crate) use sampler::Sampler;
+pub use sampler::Sampler;
 pub use snapshot::{Sampled, ServerStats, Snapshot};
 pub use text_format::render_text;
 pub use value::{Entry, Value};

@@ -209,7 +209,8 @@ impl FileDescriptors {
 
 impl GaugeValues {
     /// Returns the entries in the order in which Apache ZooKeeper prints them.
-    pub(super) fn entries(&self, server: &ServerStats) -> Vec<Entry> {
+    #[must_use]
+    pub fn entries(&self, server: &ServerStats) -> Vec<Entry> {
         let latency = &server.request_latency;
         let responses = ResponseSizes::of(server);
         let named: [(&str, Value); 24] = [
@@ -289,32 +290,5 @@ impl ResponseSizes {
         };
         let Sampled { min, max, .. } = server.response_bytes;
         Self { last: last.into(), min: min.into(), max: max.into() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-    use crate::admin::four_letter::{Mode, answer, mntr};
-
-    #[test]
-    fn every_gauge_is_documented() {
-        let gauges = GaugeValues {
-            quotas: vec![NamespaceQuota { namespace: "KEY".into(), ..NamespaceQuota::default() }],
-            quorum: Some(QuorumGauges {
-                size: 3,
-                leader: Some(LeaderGauges::default()),
-                served_observers: None,
-            }),
-            client_port_cert_expiry_seconds: Some(1),
-            quorum_cert_expiry_seconds: Some(1),
-            ..GaugeValues::default()
-        };
-        let (entries, leader) = (gauges.entries(&ServerStats::default()), Some(base::ServerId(1)));
-        let text = answer(usize::MAX, |out| mntr(out, "", Mode::Observer, leader, &entries));
-        let names = text.lines().filter_map(|line| line.strip_prefix("zk_")?.split('\t').next());
-        assert_eq!(names.collect::<BTreeSet<_>>(), GAUGES.iter().map(|(name, _)| *name).collect());
     }
 }

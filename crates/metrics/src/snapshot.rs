@@ -97,7 +97,7 @@ impl Snapshot {
     }
 
     /// The microseconds that the summary's sum lacks, because its samples are whole milliseconds.
-    pub(crate) fn fraction_us(&self, summary: Summary) -> u64 {
+    pub fn fraction_us(&self, summary: Summary) -> u64 {
         self.fractions_us[summary.index()]
     }
 

@@ -79,7 +79,7 @@ impl Snapshot {
 
 impl GaugeValues {
     /// Returns the families of the certificates that are in use.
-    pub(crate) fn expiry_families(&self) -> Vec<Family> {
+    pub fn expiry_families(&self) -> Vec<Family> {
         self.expiry_entries().map(|it| gauge(&it.key, it.value.to_f64())).collect()
     }
 }
@@ -96,7 +96,7 @@ fn meaning(gauge: &str) -> &'static str {
 }
 
 /// The resident memory of the process.
-pub(crate) fn resident_bytes() -> Option<u64> {
+pub fn resident_bytes() -> Option<u64> {
     RssGauge::open().read().map(|it| it.resident_bytes as u64)
 }
 

@@ -13,7 +13,7 @@ const PICKS_PER_STRIDE: u32 = 16;
 const STRIDE_MAX: u64 = 256;
 
 /// The sampler of one thread.
-pub(crate) struct Sampler {
+pub struct Sampler {
     prng: Prng,
     window_end_ms: i64,
     /// Each request is picked with a probability of one in this many.
@@ -25,13 +25,15 @@ pub(crate) struct Sampler {
 }
 
 impl Sampler {
-    pub(crate) fn new(seed: u64) -> Sampler {
+    /// Equal seeds pick the same requests.
+    #[must_use]
+    pub fn new(seed: u64) -> Sampler {
         Sampler { prng: Prng::new(seed), window_end_ms: i64::MIN, stride: 1, picks: 0, skips: 0 }
     }
 
     /// Returns the number of requests that this one stands for, if it is picked.
     #[inline]
-    pub(crate) fn pick(&mut self, now_ms: i64) -> Option<u64> {
+    pub fn pick(&mut self, now_ms: i64) -> Option<u64> {
         if self.skips > 0 && now_ms < self.window_end_ms {
             self.skips -= 1;
             return None;

@@ -104,7 +104,7 @@ fn build<T: Default>(set: impl FnOnce(&mut T)) -> T {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics::{LABEL_BYTES_MAX, SERIES_MAX};
+    use crate::{LABEL_BYTES_MAX, SERIES_MAX};
 
     /// C-112
     #[test]

@@ -28,6 +28,7 @@ pub(super) const fn opcode_slot(op: OpCode) -> usize {
 }
 
 /// Rounds to the nearest microsecond, because a read can take less than one.
+#[inline]
 pub(super) fn whole_us(time: Duration) -> u64 {
     let us = (time.subsec_nanos() + 500) / 1000;
     time.as_secs().saturating_mul(1_000_000).saturating_add(us.into())
@@ -45,6 +46,7 @@ impl Buckets {
         Buckets { counts: [const { AtomicU64::new(0) }; _], sum_us: AtomicU64::new(0) }
     }
 
+    #[inline]
     pub(super) fn record(&self, time: Duration, count: u64) {
         let us = whole_us(time);
         bump(&self.counts[BOUNDS_US.partition_point(|bound| *bound < us)], count);
@@ -145,7 +147,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::metrics::{Metrics, render_text};
+    use crate::{Metrics, render_text};
 
     #[test]
     fn each_opcode_has_its_own_slot() {

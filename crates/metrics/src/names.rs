@@ -33,6 +33,7 @@ macro_rules! metrics {
             }
 
             #[allow(dead_code, reason = "an `OwnMetric` has no cell")]
+            #[inline]
             pub(super) const fn index(self) -> usize {
                 self as usize
             }
@@ -341,6 +342,7 @@ metrics! {
 /// Returns the first component of a path, which is the key of the per-namespace sets, or `None` for
 /// the root.
 #[must_use]
+#[inline]
 pub fn namespace(path: &str) -> Option<&str> {
     let namespace = path.strip_prefix('/')?.split('/').next()?;
     (!namespace.is_empty()).then_some(namespace)

@@ -22,7 +22,7 @@ fn round(value: f64) -> f64 {
 
 /// Converts a count to a double.
 #[expect(clippy::cast_precision_loss, reason = "a value above 2^53 may be rounded")]
-pub(crate) const fn approximate(value: u64) -> f64 {
+pub const fn approximate(value: u64) -> f64 {
     value as f64
 }
 
