@@ -123,6 +123,7 @@ fn the_document_lists_what_is_tested() {
         "crates/zab/src/tests/*.rs",
         "crates/storage/src/tests/*.rs",
         "crates/server/tests/*.rs",
+        "dev/capture/tests/*.rs",
         "dev/sim/tests/*.rs",
     ];
     let sources: String = workspace::files(&folders).unwrap().iter().map(|it| read(it)).collect();

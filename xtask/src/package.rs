@@ -39,9 +39,11 @@ fn folder() -> PathBuf {
     target().join("packages")
 }
 
-/// The manifest of `rookeeper-devtools` says why it has no `publish = false`.
+/// The manifests of these two crates say why they have no `publish = false`.
+const UNPUBLISHED: [&str; 2] = ["rookeeper-capture", "rookeeper-devtools"];
+
 fn is_published(package: &&serde_json::Value) -> bool {
-    package["publish"].is_null() && package["name"] != "rookeeper-devtools"
+    package["publish"].is_null() && UNPUBLISHED.iter().all(|name| package["name"] != *name)
 }
 
 /// The names of the published crates.

@@ -14,7 +14,7 @@ pub(crate) fn groups() -> [(&'static str, Vec<String>); 8] {
         ("Coordinate applications", family::<cli::recipes::Command>(&[])),
         ("Operate an ensemble", family::<cli::ensemble::Command>(&["console", "bench"])),
         ("Back up and maintain data", family::<cli::data::Command>(&["recover"])),
-        ("Inspect files", family::<cli::files::Command>(&["quorum-dump"])),
+        ("Inspect files", family::<cli::files::Command>(&[])),
         ("Get help", ["help", "version", "man", "completions"].map(String::from).into()),
     ]
 }
@@ -118,7 +118,7 @@ mod tests {
     }
 
     /// The commands that neither talk to an existing server nor work on its directories.
-    const WITHOUT_SERVER: [&str; 12] = [
+    const WITHOUT_SERVER: [&str; 11] = [
         "server",
         "ensemble",
         "certs",
@@ -127,7 +127,6 @@ mod tests {
         "snapshot",
         "snapshot-diff",
         "snapshot-sum",
-        "quorum-dump",
         "version",
         "man",
         "completions",

@@ -1,7 +1,7 @@
 //! Dispatches every subcommand, and has those that need the server, the console or the benchmark.
 //!
 //! - `serve`, `logging/`, `allocator`, `build_profile`: `rookeeper server` and its process.
-//! - `doctor/`, `recover/`, `quorum_dump`: run the server's code on files, without serving.
+//! - `doctor/`, `recover/`: run the server's code on files, without serving.
 //! - `ensemble/`: supervises several local servers.
 //! - `web_console/`, `bench/`: start the console and the benchmark.
 //! - `help`, `reference/`, `secrets`: need the definition of the whole command line.
@@ -17,7 +17,6 @@ mod help;
 mod linux_only;
 mod logging;
 mod owner;
-mod quorum_dump;
 mod recover;
 mod reference;
 mod secrets;
@@ -79,10 +78,6 @@ enum Command {
     #[command(subcommand)]
     #[command(after_help = "Example:\n  rookeeper recover resync conf/zoo.cfg")]
     Recover(recover::Command),
-
-    /// Decode captured traffic between the members of an ensemble.
-    #[command(after_help = "Example:\n  rookeeper quorum-dump capture.txt")]
-    QuorumDump(quorum_dump::Arguments),
 
     #[command(flatten)]
     Znodes(cli::znodes::Command),
@@ -252,7 +247,6 @@ fn run(command: Command) -> CommandResult<ExitCode> {
             None => doctor::run(&arguments),
         },
         Command::Recover(command) => recover::run(&command),
-        Command::QuorumDump(arguments) => quorum_dump::run(&arguments),
         Command::Bench(command) => bench::run(command),
         Command::Version => {
             command::write_output(Arguments::command().render_version().as_bytes());

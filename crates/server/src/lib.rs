@@ -20,7 +20,6 @@
 //! - `net/tls/`: encryption, and handshakes, which run on blocking threads.
 //! - `memory/`: the memory limit, and each queue's share of it.
 //! - `clock`: the time for the core, `engine` and `storage`.
-//! - `capture`: parses and prints recorded traffic between members.
 
 // Each module imports only modules that are listed after it.
 mod lifecycle;
@@ -39,7 +38,6 @@ mod http;
 mod audit;
 mod net;
 
-pub mod capture;
 mod clock;
 mod memory;
 mod runtime;

@@ -2,7 +2,7 @@
 //!
 //! The capture covers an election, writes through a follower, a lagging follower that rejoins, a
 //! follower without data, and a former leader with an uncommitted transaction. Review the diff
-//! before committing it; `rookeeper quorum-dump` decodes the capture.
+//! before committing it; the example `quorum_dump` decodes the capture.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -15,7 +15,7 @@ use harness::workspace::root;
 use harness::{Kind, Release, Settings};
 use wire::{CreateMode, OpCode};
 
-const RECORD: &str = "crates/server/tests/captures/java.txt";
+const RECORD: &str = "dev/capture/tests/captures/java.txt";
 
 fn main() -> Result<()> {
     let settings = |folder: &Path| Settings::new(folder).line("tickTime=1000");

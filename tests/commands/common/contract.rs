@@ -50,7 +50,6 @@ const ROWS: &[Row] = &[
     ("snapshot", ("$SNAPSHOT", "ZNode Details"), ("none", 2, "")),
     ("snapshot-diff", ("-l $SNAPSHOT -r $SNAPSHOT -b 0 -n 0", "Successfully parsed"), ("", 2, "usage: ")),
     ("snapshot-sum", ("$SNAPSHOT / 0", " /\n"), ("none / 0", 2, "")),
-    ("quorum-dump", ("/dev/null", ""), ("none", 1, "")),
     ("version", ("", "rookeeper "), ("none", 2, "")),
     ("man", ("", ".ie"), ("a.json/pages", 1, "")),
     ("completions", ("bash", "_rookeeper() {"), ("none", 2, "")),

@@ -6,12 +6,12 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use capture::{Message, MessageBody};
 use harness::client::Session;
 use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
 use harness::slow_disk::{STALL_FILE, with_fsync_delay};
 use harness::{Kind, Release, Runner, Server, Settings, ours, ports, process, wait_until};
 use rustix::process::Signal;
-use server::capture::{self, Message, MessageBody};
 use wire::CreateMode;
 
 use crate::ensemble::failover::pipelines::check_connections_survive;

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 use crate::processes::status::four_letter_word;
 use crate::processes::workspace;
 use anyhow::{Context, Result};
+use config::{CommandLine, ConfigError, HostEnv, ServerConfig};
 use serde::{Deserialize, Serialize};
-use server::config::{CommandLine, ConfigError, HostEnv, ServerConfig};
 
 use crate::processes::kind::Kind;
 use crate::processes::ports;

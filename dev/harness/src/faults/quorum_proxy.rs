@@ -11,7 +11,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use server::capture::{Chunk, Port};
+use capture::{Chunk, Port};
 
 use crate::processes::server::Id;
 

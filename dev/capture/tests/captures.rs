@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 
 use base::{Epoch, ServerId, Zxid};
+use capture::{Chunk, Message, MessageBody, messages};
 use node::zab::{
     Effect, ElectionTimeouts, Epochs, History, InitialState, Input, Notification, Packet, Peer,
     QuorumConfig, Retention, State, Timing, Vote,
 };
 use node::{Entry, PeerMessage};
-use server::capture::{Chunk, Message, MessageBody, messages};
 
 const JAVA: &str = include_str!("captures/java.txt");
 
