@@ -132,16 +132,12 @@ fn the_scripts_read_every_separator_and_line_ending() -> Result<()> {
 }
 
 #[test]
-fn doctor_names_pitfalls_and_keys_with_a_new_effect() -> Result<()> {
+fn doctor_names_pitfalls() -> Result<()> {
     let installation = Installation::new()?;
-    installation.configure("zoo.cfg", "dataLogDir=./log # fast disk\nensembleAuthName=live\n")?;
+    installation.configure("zoo.cfg", "dataLogDir=./log # fast disk\n")?;
     installation.expect_output(
         "bin/rookeeper doctor zoo.cfg",
         "line 3: dataLogDir=./log # fast disk: the comment",
-    )?;
-    installation.expect_output(
-        "bin/rookeeper doctor --all zoo.cfg",
-        "line 4: ensembleAuthName now takes effect",
     )
 }
 

@@ -86,7 +86,7 @@ fn settings_without_effect_get_a_warning() -> Result<()> {
          KAFKA_OPTS='-Dznode.container.maxPerMinute=9 -Dx' {doctor} -Dznode.container.maxPerMinute=9 | grep KAFKA => 1
          {doctor} -Dzookeeper.{PROVIDER} => 0 ! the SASL provider is registered, but no client
          {doctor} -Djava.security.properties=a => 0 this file is not read
-         _JAVA_OPTIONS=$'-Dx=\\xff -Dzookeeper.skipACL=yes' {doctor} --all => 0 skipACL is now read from here
+         _JAVA_OPTIONS=$'-Dx=\\xff -Dzookeeper.skipACL=yes' {doctor} => 0 ACL checks are disabled
          JVMFLAGS=@$PWD/gone {doctor} => 0 gone does not exist
          JVMFLAGS=@$PWD {doctor} => 2 cannot be read
          echo @loop > loop; JVMFLAGS=@loop {doctor} => 2 nest too deeply

@@ -46,3 +46,13 @@ pub fn with_jaas(lines: &str, jaas: Option<&str>) -> Result<ServerConfig, String
     let flag = jaas.map(|_| format!("-D{}={}", sasl::Jaas::PROPERTY, file.path().display()));
     config(1, &format!("dataDir=/d\nclientPort=1\n{lines}"), &flag.unwrap_or_default())
 }
+
+/// Reads the configuration of server `id` among four voters and the observer 5.
+pub(crate) fn read_member(id: u8, lines: &str) -> ServerConfig {
+    let voters: String = (1..=4).map(|n| format!("server.{n}=host{n}:2888:3888\n")).collect();
+    let text = format!(
+        "dataDir=/data\nclientPort=2181\ninitLimit=5\nsyncLimit=2\n{voters}\
+             server.5=host5:2888:3888:observer\n{lines}"
+    );
+    config(id, &text, "").unwrap()
+}

@@ -2,8 +2,6 @@
 
 use std::fmt::Display;
 
-use crate::{ServerConfig, settings::Setting};
-
 /// A configuration key and this server's support for it. Its texts are Markdown.
 #[derive(Clone, Copy)]
 pub struct Key {
@@ -23,9 +21,6 @@ pub struct Key {
     /// Describes the default. `{}` stands for `default_value`.
     pub(crate) default_text: &'static str,
     pub(crate) default_value: &'static dyn Display,
-    pub(crate) upgrade: Option<Upgrade>,
-    /// The last release without the change of `upgrade`.
-    pub(crate) changed_after: Release,
 }
 
 /// Where a key can be set.
@@ -68,45 +63,6 @@ pub enum Support {
     Unsupported(&'static str),
 }
 
-/// How the effect of a key has changed since early 0.1.0.
-#[derive(Clone, Copy)]
-pub(crate) enum Upgrade {
-    /// The key was ignored, and has this effect where the condition holds.
-    NewEffect(&'static str, fn(&ServerConfig) -> bool),
-    Changed(DescribeChange),
-}
-
-/// A release that has a section in the upgrade notes.
-#[derive(Clone, Copy)]
-pub(crate) enum Release {
-    Early0_1_0,
-    V0_1_0,
-    V0_1_1,
-    V0_1_2,
-    V0_3_0,
-}
-
-impl Release {
-    /// Names this release and those before it.
-    pub(crate) fn describe(self) -> &'static str {
-        match self {
-            Self::Early0_1_0 => "early 0.1.0",
-            Self::V0_1_0 => "0.1.0",
-            Self::V0_1_1 => "0.1.1 or earlier",
-            Self::V0_1_2 => "0.1.2 or earlier",
-            Self::V0_3_0 => "0.3.0 or earlier",
-        }
-    }
-}
-
-/// Returns the note for a setting, if the change affects it.
-pub(crate) type DescribeChange = fn(&Setting, &ServerConfig) -> Option<String>;
-
-/// The note for a key that was ignored.
-pub(crate) fn takes_effect(effect: &str) -> String {
-    format!("now takes effect: {effect}")
-}
-
 impl Key {
     pub(crate) const fn new(name: &'static str, scope: Scope, support: Support) -> Key {
         let unit = "";
@@ -121,8 +77,6 @@ impl Key {
             is_known: |_| true,
             default_text,
             default_value: &"",
-            upgrade: None,
-            changed_after: Release::Early0_1_0,
         }
     }
 

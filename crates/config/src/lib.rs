@@ -12,7 +12,7 @@
 //! - `read`, `server_config`: build the complete configuration.
 //! - `jvm/`: the arguments, variables and files from which a JVM takes its properties.
 //! - `members/`: the `server.N` lines, `myid` and the dynamic configuration files.
-//! - `reports/`: warnings and upgrade notes.
+//! - `reports/`: what the log, `doctor` and the admin server say about the settings.
 //! - `limits_file`, `limits_place`: parse and find the file of client limits.
 
 mod address;

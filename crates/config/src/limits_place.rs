@@ -60,17 +60,6 @@ impl LimitsPlace {
         self.saved().and_then(|bytes| limits_file::parse(&bytes).ok()).unwrap_or_default()
     }
 
-    /// Describes a file that 0.1.2 ignored, and that is now in force.
-    #[must_use]
-    pub fn upgrade_note(&self) -> Option<String> {
-        let metadata = fs::metadata(&self.path).ok()?;
-        let was_ignored =
-            self.trusted_uid.is_some() && platform::file::is_group_writable(&metadata);
-
-        let note = "a group-writable limits.conf now takes effect (if you upgrade from 0.1.2)";
-        (was_ignored && self.read().is_ok()).then(|| note.to_owned())
-    }
-
     fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
         // Opening a pipe would block.
         if !fs::metadata(path)?.is_file() || self.trusted_uid.is_some() && path.is_symlink() {

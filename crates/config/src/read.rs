@@ -8,7 +8,7 @@ use crate::address::listen;
 use crate::host_env::{HostEnv, read_file};
 use crate::jvm::agents;
 use crate::reports::diagnostics::diagnostics;
-use crate::reports::{lost_settings::unread_settings, upgrade::upgrade_notes};
+use crate::reports::lost_settings::unread_settings;
 use crate::reports::{newer_defaults::newer_defaults, unknown_protections::unknown_protections};
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::{MAX_CLIENT_CNXNS, USUAL_PORT, WHITELIST};
@@ -152,11 +152,10 @@ fn with_defaults(line: &CommandLine, defaults: &[(&str, &str)]) -> Settings {
     Settings::without_file(properties)
 }
 
-/// The last step of every constructor: collects the notices and the upgrade notes.
+/// The last step of every constructor: collects the notices.
 fn finish(mut config: ServerConfig, settings: Settings, line: &CommandLine) -> ServerConfig {
     crate::topics::history::warn_if_unused(&settings, &config);
     let diagnostics = diagnostics(&settings, config.ensemble.is_some());
-    config.upgrade_notes = upgrade_notes(&settings, &config);
     config.newer_defaults = newer_defaults(&settings, &config);
     config.unknown_protections = unknown_protections(&settings);
     let unread = unread_settings(line, &settings);

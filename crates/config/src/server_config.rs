@@ -44,8 +44,6 @@ pub struct ServerConfig {
     pub http: Http,
     /// Messages to log at startup: ignored keys, suspicious values and their replacements.
     pub notices: Vec<Notice>,
-    /// One line for each key in use whose effect has changed since the last release.
-    pub upgrade_notes: Vec<String>,
     /// One line for each default in use that differs from that of ZooKeeper 3.10.
     pub newer_defaults: Vec<String>,
     /// The unknown keys that look like a protection.
@@ -160,7 +158,6 @@ impl ServerConfig {
             tls,
             features,
             notices: Vec::new(),
-            upgrade_notes: Vec::new(),
             newer_defaults: Vec::new(),
             unknown_protections: Vec::new(),
         })

@@ -46,7 +46,7 @@ mod tests {
             let text = format!("dataDir=/data\nclientPort=2181\n{lines}");
             let mut config = fixtures::config(1, &text, flags).unwrap();
             config.http.admin.iter_mut().for_each(|admin| admin.disclosed = Default::default());
-            ServerConfig { upgrade_notes: Vec::new(), newer_defaults: Vec::new(), ..config }
+            ServerConfig { newer_defaults: Vec::new(), ..config }
         };
         for key @ Key { name, scope, support, .. } in all() {
             let base = match support {

@@ -5,9 +5,9 @@
 
 use formats::number::{is_boolean, is_true};
 
-use crate::key::{DescribeChange, Key, Kind, Release, Scope, Support, Upgrade};
+use crate::ConfigError;
+use crate::key::{Key, Kind, Scope, Support};
 use crate::settings::{Setting, Settings};
-use crate::{ConfigError, ServerConfig};
 
 /// Declares a constant for each key, and `TOPIC` with all of them. The comment of a key is its
 /// description in the manual.
@@ -161,30 +161,9 @@ impl<T, D: Copy> Typed<T, D> {
         Self { key: Key { default_text, ..self.key }, ..self }
     }
 
-    /// Limits the key, and its upgrade note, to ensemble members.
+    /// Limits the key to ensemble members.
     pub const fn members(self) -> Self {
         Self { key: Key { support: Support::Ensemble, ..self.key }, ..self }
-    }
-
-    /// Adds the upgrade note of a key that earlier releases ignored.
-    pub const fn new_effect(self, text: &'static str) -> Self {
-        Self { key: Key { upgrade: Some(Upgrade::NewEffect(text, |_| true)), ..self.key }, ..self }
-    }
-
-    /// Gives the note of [`Self::new_effect`] a condition.
-    pub const fn when(self, applies: fn(&ServerConfig) -> bool) -> Self {
-        let Some(Upgrade::NewEffect(text, _)) = self.key.upgrade else { panic!("no new effect") };
-        Self { key: Key { upgrade: Some(Upgrade::NewEffect(text, applies)), ..self.key }, ..self }
-    }
-
-    /// Adds an upgrade note whose text depends on the setting.
-    pub const fn changed(self, describe: DescribeChange) -> Self {
-        Self { key: Key { upgrade: Some(Upgrade::Changed(describe)), ..self.key }, ..self }
-    }
-
-    /// Names the last release that an upgrade note concerns, if that is later than early 0.1.0.
-    pub const fn after(self, changed_after: Release) -> Self {
-        Self { key: Key { changed_after, ..self.key }, ..self }
     }
 }
 

@@ -48,7 +48,6 @@ fn check(request: &Request, report: &mut Report) -> CommandResult<Verdict> {
         }
     };
     report.add(configuration::check_settings(request, &config));
-    report.add(configuration::list_upgrade_notes(request, &config)?);
 
     // The environment of a Java server may be readable only for root. For all that follows, root's
     // permissions would hide what stops the server.

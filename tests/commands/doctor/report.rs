@@ -26,17 +26,6 @@ fn the_text_and_the_json_have_the_same_verdict_and_findings() {
 }
 
 #[test]
-fn data_that_this_release_has_left_gets_no_upgrade_notes() {
-    let mut here = Workspace::with(|it| it.line("txnLogSizeLimitInKb=1024"));
-    here.server.as_mut().unwrap().terminate().unwrap();
-    assert!(!here.stdout("rookeeper doctor zoo.cfg").contains("upgrade"));
-
-    // An earlier release leaves the lock file empty.
-    here.write("data/version-2/rookeeper.lock", "");
-    assert!(here.stdout("rookeeper doctor zoo.cfg").contains("if you upgrade"));
-}
-
-#[test]
 fn the_printed_commands_save_the_tree_of_a_server_with_a_damaged_log() {
     let mut here = Workspace::new();
     here.stdout("rookeeper create /a one; rookeeper create /b two");

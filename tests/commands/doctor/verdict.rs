@@ -162,22 +162,22 @@ fn a_usage_error_gets_no_verdict() {
 }
 
 #[test]
-fn upgrades_and_java_are_mentioned_on_evidence_or_request() {
+fn java_is_mentioned_on_evidence_or_request() {
     let config = config(0) + "txnLogSizeLimitInKb=1024\n";
     let mentions = |here: &Workspace, option: &str| {
         let report = here.stdout(&format!("rookeeper doctor zoo.cfg {option}"));
-        ["if you upgrade", "differences from Apache"].map(|text| report.contains(text))
+        report.contains("differences from Apache")
     };
 
     let current = Workspace::with(|it| it.line("txnLogSizeLimitInKb=1024"));
-    assert_eq!(mentions(&current, ""), [false, false]);
-    assert_eq!(mentions(&current, "--all"), [true, true]);
+    assert!(!mentions(&current, ""));
+    assert!(mentions(&current, "--all"));
 
     let java = install(&workspace::root().join(JAVA).join("java-3.9"), &config);
-    assert_eq!(mentions(&java, "|| true"), [false, true]);
+    assert!(mentions(&java, "|| true"));
     for release in folders(RELEASES) {
         let old = install(&release.join("data/standalone_killed"), &config);
-        assert_eq!(mentions(&old, ""), [true, false]);
+        assert!(!mentions(&old, ""));
     }
 }
 

@@ -301,7 +301,7 @@ fn doctor_names_each_port_of_java_that_will_close() -> Result<()> {
     }
 
     let report = here.stdout(&format!("JVMFLAGS={flag} rookeeper doctor --all zoo.cfg"));
-    ensure!(report.contains(&format!("now opens port {port}")), "{report}");
+    ensure!(report.contains(&format!("JMX exporter on 127.0.0.1:{port}")), "{report}");
     ensure!(report.contains("all carry over") && !report.contains("will close"), "{report}");
     Ok(())
 }

@@ -105,14 +105,7 @@ pub(crate) fn configure(line: &CommandLine, config: &mut ServerConfig) -> Vec<No
                 notices
                     .push(agent.warning(&format!("is not served, because port {port} is taken")));
             }
-            (Some(exporter), None) => {
-                config.upgrade_notes.push(format!(
-                    "{}: {} now opens port {}, without authentication (if you upgrade from 0.2.0 \
-                     or earlier)",
-                    agent.origin, agent.name, exporter.port
-                ));
-                config.http.jmx_exporter = Some(exporter.clone());
-            }
+            (Some(exporter), None) => config.http.jmx_exporter = Some(exporter.clone()),
         }
     }
 
@@ -170,7 +163,6 @@ mod tests {
             };
             assert_eq!(config.http.jmx_exporter, Some(expected));
             assert_eq!(config.notices, []);
-            assert!(config.upgrade_notes[0].contains("now opens port 9404"));
         }
     }
 

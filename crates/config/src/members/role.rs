@@ -102,3 +102,19 @@ fn unlisted_error(
         ),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::fixtures::read_member;
+
+    #[test]
+    fn a_wildcard_in_the_own_line_gets_a_warning_with_reconfig() {
+        let warns = |lines| {
+            let notices = read_member(6, lines).notices;
+            notices.iter().any(|notice| notice.text.contains("quorumListenOnAllIPs"))
+        };
+        assert!(warns("server.6=0.0.0.0:2888:3888\nreconfigEnabled=true"));
+        assert!(!warns("server.6=0.0.0.0:2888:3888"));
+        assert!(!warns("server.6=host6:2888:3888;0.0.0.0:2181\nreconfigEnabled=true"));
+    }
+}

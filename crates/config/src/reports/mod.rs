@@ -6,4 +6,3 @@ pub mod lost_settings;
 pub mod newer_defaults;
 pub mod pitfalls;
 pub mod unknown_protections;
-pub mod upgrade;

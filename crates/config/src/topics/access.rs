@@ -19,12 +19,10 @@ topic! { "Authentication";
     SUPER_DIGEST: Raw = property("DigestAuthenticationProvider.superDigest")
         .raw("user:hash", "none");
     /// Enable Apache's SASL, X509, digest, IP or ensemble provider. Any other class gets a warning.
-    PROVIDERS: Raw = property("authProvider.*").raw("class name", "none")
-        .changed(describe_provider);
+    PROVIDERS: Raw = property("authProvider.*").raw("class name", "none");
     /// Names of this ensemble, separated by commas. A client that sends another name with the
     /// `ensemble` scheme is disconnected.
-    ENSEMBLE_NAMES: Raw = property("ensembleAuthName").raw("list", "none")
-        .new_effect("clients that name another ensemble are disconnected");
+    ENSEMBLE_NAMES: Raw = property("ensembleAuthName").raw("list", "none");
     /// Serve only clients that have authenticated with one of `enforce.auth.schemes`.
     ENFORCE: Strict = property("enforce.auth.enabled").strict();
     /// Schemes for `enforce.auth.enabled`, separated by commas. Each needs a provider.
@@ -132,11 +130,6 @@ fn provider_name(provider: &Setting) -> Option<&str> {
 
 pub(crate) fn is_registered(settings: &Settings, name: &str) -> bool {
     settings.matching(&PROVIDERS).any(|provider| provider_name(&provider) == Some(name))
-}
-
-fn describe_provider(provider: &Setting, _: &ServerConfig) -> Option<String> {
-    let name = provider_name(provider).filter(|name| *name != "IP")?;
-    Some(takes_effect(&format!("it enables the {} scheme", name.to_lowercase())))
 }
 
 /// Warns of each class that is not Apache's. Its scheme has no provider, so it admits no client.

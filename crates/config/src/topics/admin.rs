@@ -10,8 +10,7 @@ topic! { "Admin server";
     /// Run the [admin server](admin-server.md). `false`, `no`, `off` and `0` close it. If it opens
     /// without `true`, the server warns.
     ENABLE: Raw = property("admin.enableServer")
-        .raw("boolean", "true if another admin key is set, or there is no file")
-        .changed(describe_closing_value).after(Release::V0_3_0);
+        .raw("boolean", "true if another admin key is set, or there is no file");
     /// Address to bind.
     ADDRESS: Text = property("admin.serverAddress").text("host", "0.0.0.0")
         .default_text("`{}`; 127.0.0.1 without a file");
@@ -45,7 +44,7 @@ topic! { "Admin server";
 }
 
 /// Any key with this prefix turns the admin server on, even an unknown one.
-pub(crate) const PREFIX: &str = "zookeeper.admin.";
+const PREFIX: &str = "zookeeper.admin.";
 
 /// The admin server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,12 +96,6 @@ fn means_off(value: &str) -> bool {
     word.is_some_and(|word| {
         ["false", "no", "off", "0"].iter().any(|it| word.eq_ignore_ascii_case(it))
     })
-}
-
-/// Up to 0.3.0, only `false` closed the port.
-fn describe_closing_value(switch: &Setting, _: &ServerConfig) -> Option<String> {
-    (means_off(&switch.value) && !is_boolean(&switch.value))
-        .then(|| "now closes the admin port, which it left open".into())
 }
 
 /// Warns of an admin port that ZooKeeper 3.10 would keep closed, and names the key that opens it.

@@ -7,13 +7,11 @@ use super::prelude::*;
 topic! { "Audit log";
     /// Log each write of this server's clients in the [audit
     /// log](../operations/security.md#audit-log).
-    ENABLE: Strict = property("audit.enable").strict()
-        .new_effect("each write of a client adds a line to the log").when(|it| it.audit.is_some());
+    ENABLE: Strict = property("audit.enable").strict();
     /// With the audit log enabled, any class but Java's own logger stops the start.
     CLASS: Raw = property("audit.impl.class").raw("class", "Java's own logger");
     /// A separate file for the audit lines.
-    FILE: Raw = property("rookeeper.audit.file").raw("path", "the server's log")
-        .new_effect("audit lines go to this file").when(|it| it.audit.is_some());
+    FILE: Raw = property("rookeeper.audit.file").raw("path", "the server's log");
 }
 
 /// Java's own loggers, of 3.7 and later and of 3.6. Both write the format that this server writes.

@@ -28,14 +28,7 @@ topic! { "Client connections";
     /// Enabled [four-letter words](four-letter-words.md), separated by commas; `*` enables all.
     /// `srvr` is always enabled. Without this key, `rookeeper server` without operands also answers
     /// `ruok`, `isro`, `mntr` and `conf` from loopback addresses.
-    WHITELIST: Raw = property("4lw.commands.whitelist").raw("list", "`srvr`")
-        .changed(describe_ruok).after(Release::V0_1_1);
-}
-
-fn describe_ruok(_: &Setting, config: &ServerConfig) -> Option<String> {
-    let text = "allows ruok, which now waits for the data, as on Java; for liveness during the \
-                start, use `rookeeper 4lw ruok`";
-    config.whitelist.allows(crate::Word::Ruok).then(|| text.into())
+    WHITELIST: Raw = property("4lw.commands.whitelist").raw("list", "`srvr`");
 }
 
 /// The client port of a server without any configuration.

@@ -7,9 +7,7 @@ topic! { "Web console";
     /// Serve the [web console](../console.md) on this port of 127.0.0.1. 0 lets the system choose,
     /// which is the default with `rookeeper server PORT DATADIR` unless PORT is 2181.
     PORT: Port = property("rookeeper.consolePort").port("port, or `off`", 8180)
-        .default_text("`off`; `{}` without a file")
-        .new_effect("the web console opens an HTTP port on loopback")
-        .when(|it| it.http.console.is_some());
+        .default_text("`off`; `{}` without a file");
     /// Host names of a reverse proxy under which browsers reach the console. It then needs
     /// `ROOKEEPER_CONSOLE_TOKEN`.
     ALLOW_HOSTS: Raw = property("rookeeper.consoleAllowHosts").raw("comma-separated names", "none");

@@ -28,14 +28,10 @@ topic! { "Election and replication";
     BIND_RETRY: Number = property("electionPortBindRetry").number("attempts", 3).members();
     /// Port on which followers [serve observers](../operations/topologies.md#observer-masters), and
     /// to which observers connect.
-    OBSERVER_MASTER_PORT: Int = file("observerMasterPort").int("port", "none").members()
-        .new_effect("followers listen on this port, and observers connect to them instead of the \
-            leader")
-        .when(|it| it.ensemble.as_ref().is_some_and(|it| it.observer_master_port.is_some()));
+    OBSERVER_MASTER_PORT: Int = file("observerMasterPort").int("port", "none").members();
     /// File that authorizes one of two voters to [continue
     /// alone](../operations/topologies.md#two-voters-with-an-oracle) while it starts with `1`.
-    ORACLE_PATH: Raw = file("oraclePath").raw("file", "none").members()
-        .new_effect("this file can let one of two voters commit alone");
+    ORACLE_PATH: Raw = file("oraclePath").raw("file", "none").members();
     /// Accept clients while this server leads.
     LEADER_SERVES: Text = property("leaderServes").text("yes, no", "yes").members();
     // Java keeps 500 and then reads its log; this default must cover a restart under load.

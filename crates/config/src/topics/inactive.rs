@@ -16,10 +16,6 @@ const fn always_on(key: Key) -> Key {
 pub const CANONICALIZE_HOSTS: Key = property("kerberos.canonicalizeHostNames");
 pub const OTHER_METRICS_KEYS: Key = file("metricsProvider.*");
 pub const REQUIRE_SCHEME: Key = property("requireClientAuthScheme");
-const TCP_KEEP_ALIVE: Flag = property("tcpKeepAlive")
-    .flag(true)
-    .new_effect("links between members use keepalive, whatever the value")
-    .when(|it| it.ensemble.is_some());
 
 pub const INACTIVE: &[Key] = by_reason! {
     Unsupported("this ensemble feature is not implemented") =>
@@ -67,7 +63,7 @@ pub const INACTIVE: &[Key] = by_reason! {
         property("maxInProcessingDeadWatchers"), property("bitHashCacheSize");
     Unsupported("path statistics are not implemented") => property("pathStats.*");
     Ignored("there is only one connection implementation") => property("serverCnxnFactory");
-    Ignored("links between members always use TCP keepalive") => TCP_KEEP_ALIVE.key;
+    Ignored("links between members always use TCP keepalive") => property("tcpKeepAlive");
     Ignored("the stores of the client ports are always reloaded") => property("client.certReload");
     Ignored("group commit tunes its batch size and delay automatically") =>
         property("flushDelay"), property("maxWriteQueuePollTime"), property("maxBatchSize");

@@ -11,12 +11,9 @@ topic! { "Memory and request limits";
     /// [Memory limit](limits.md#memory) of the process, at least 32m. A lower limit of the system
     /// still applies.
     MEMORY_LIMIT: Raw = property("rookeeper.memoryLimit")
-        .raw("bytes, or k, m, g", "the system's limit").min(32 << 20)
-        .new_effect("the server keeps within this much memory");
+        .raw("bytes, or k, m, g", "the system's limit").min(32 << 20);
     /// A file of [client limits](../operations/client-limits.md), which is reloaded when it changes.
-    LIMITS_FILE: Raw = property("rookeeper.limitsFile").raw("path", "limits.conf in dataDir")
-        .new_effect("clients are limited by the rules in this file").after(Release::V0_1_0)
-        .when(|it| it.limits_file.is_some());
+    LIMITS_FILE: Raw = property("rookeeper.limitsFile").raw("path", "limits.conf in dataDir");
     /// Largest request that the server accepts. Use the same value on all servers.
     MAX_BUFFER: Number = define("jute.maxbuffer").number("bytes", 1_048_575);
     // With less than the minimum, the server would reject records that it wrote itself.
@@ -25,20 +22,17 @@ topic! { "Memory and request limits";
         .int("bytes", "same as jute.maxbuffer (`1048575`)").min(1024);
     /// Requests in flight before backpressure starts. On a voter, a value that you set is divided
     /// by the number of followers.
-    OUTSTANDING_LIMIT: Number = property("globalOutstandingLimit").number("requests", 1000).min(1)
-        .changed(describe_division);
+    OUTSTANDING_LIMIT: Number = property("globalOutstandingLimit").number("requests", 1000).min(1);
     /// Size above which a request counts as large; 0 or less disables the check.
     LARGE_THRESHOLD: Limit = property("largeRequestThreshold").limit("bytes", -1);
     /// Total size of large requests in flight. A request that would exceed it closes its
     /// connection.
     LARGE_MAX_BYTES: Number = property("largeRequestMaxBytes").number("bytes", 100 << 20);
     /// Operations in one `multiRead`; more get `BadArguments`. 0 or less disables the check.
-    MULTI_READ_OPS: Limit = property("multiRead.maxOps").limit("operations", 0)
-        .new_effect("a multiRead with more operations is refused").after(Release::V0_1_1);
+    MULTI_READ_OPS: Limit = property("multiRead.maxOps").limit("operations", 0);
     /// Data and names in the reply to a `multiRead`; more get `BadArguments`. 0 or less leaves
     /// the [fixed limit](limits.md).
-    MULTI_READ_BYTES: LongLimit = property("multiRead.maxResponseBytes").long_limit("bytes", 0)
-        .new_effect("a multiRead with a larger reply is refused").after(Release::V0_1_1);
+    MULTI_READ_BYTES: LongLimit = property("multiRead.maxResponseBytes").long_limit("bytes", 0);
 }
 
 /// Caps on connections, frames and requests in flight.
@@ -92,11 +86,6 @@ fn outstanding_limit(settings: &Settings, ensemble: Option<&Ensemble>) -> u32 {
     (settings.get(&OUTSTANDING_LIMIT) / u32::try_from(followers.max(1)).unwrap_or(u32::MAX)).max(1)
 }
 
-fn describe_division(_: &Setting, config: &ServerConfig) -> Option<String> {
-    let limit = config.ensemble.as_ref().map(|_| config.limits.global_outstanding_limit)?;
-    Some(format!("is now divided among the followers: this server allows {limit}"))
-}
-
 pub(crate) fn limits_file(settings: &Settings) -> Option<PathBuf> {
     let setting = settings.get(&LIMITS_FILE)?;
     Some(setting.value.trim()).filter(|path| !path.is_empty()).map(PathBuf::from)
@@ -117,4 +106,19 @@ pub(crate) fn memory_limit(settings: &Settings) -> Result<Option<usize>, ConfigE
     bytes
         .map(Some)
         .ok_or_else(|| setting.invalid("write a size of at least 32m, such as 512m or 4g"))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::fixtures::read_member;
+
+    /// C-050
+    #[test]
+    fn a_set_outstanding_limit_is_divided_among_the_followers() {
+        let limit = |id, lines| read_member(id, lines).limits.global_outstanding_limit;
+        assert_eq!(limit(1, "globalOutstandingLimit=900"), 300);
+        assert_eq!(limit(1, "globalOutstandingLimit=2"), 1);
+        assert_eq!(limit(5, "globalOutstandingLimit=900"), 900, "observers keep the whole limit");
+        assert_eq!(limit(1, ""), 1000, "the default is not divided");
+    }
 }

@@ -1,7 +1,5 @@
 //! The members of an ensemble. `crate::members` parses their lines.
 
-use formats::number::is_true;
-
 use super::prelude::*;
 
 topic! { "Ensemble membership";
@@ -22,25 +20,21 @@ topic! { "Ensemble membership";
     /// `weight.N=W` sets the weight of a voter within its group.
     WEIGHTS: Raw = file("weight*").raw("weight", "1").members();
     /// Refuse servers that no `server.N` line lists. If false, they can follow without a vote.
-    STRICT_MEMBERSHIP: Flag = property("rookeeper.strictMembership").flag(false).members()
-        .new_effect("if true, unlisted servers are refused");
+    STRICT_MEMBERSHIP: Flag = property("rookeeper.strictMembership").flag(false).members();
     /// Replace a leader that is silent for this long, and keep clients connected meanwhile: see
     /// [failover](../operations/failover.md). At least 60; 0 on any voter turns this off.
     FAILOVER_TIMEOUT: Typed<u32> = property("rookeeper.failoverTimeout")
         .custom("milliseconds", 600, failover_timeout_ms).min(60).default_text("{}").members();
     /// Accept `reconfig` in an ensemble, and take over the members that the leader has. The server
     /// then [rewrites `zoo.cfg`](#files-that-the-server-writes). Set it alike on all members.
-    RECONFIG: Flag = file("reconfigEnabled").flag(false)
-        .new_effect("members can be changed while serving, and the server rewrites zoo.cfg")
-        .when(|it| it.ensemble.is_some() && it.features.reconfig);
+    RECONFIG: Flag = file("reconfigEnabled").flag(false);
     /// Allow [several addresses](../operations/topologies.md#several-addresses-per-member) in a
     /// `server.N` line.
-    MULTI_ADDRESS: Flag = define("zookeeper.multiAddress.enabled").flag(false).members()
-        .changed(describe_multi_address);
+    MULTI_ADDRESS: Flag = define("zookeeper.multiAddress.enabled").flag(false).members();
     /// Use version 2 of the election handshake. As in Java, several addresses still need the `-D`
     /// property.
     MULTI_ADDRESS_IN_FILE: Flag = file("multiAddress.enabled").flag(MULTI_ADDRESS.default)
-        .default_text("the property").members().changed(describe_multi_address);
+        .default_text("the property").members();
     /// Overrides the `-D` property.
     CHECK_IN_FILE: Flag = file("multiAddress.reachabilityCheckEnabled").flag(CHECK.default)
         .default_text("the property").members();
@@ -78,11 +72,6 @@ impl MultiAddress {
         let timeout_ms = settings.get_or(&CHECK_TIMEOUT_IN_FILE, settings.get(&CHECK_TIMEOUT));
         Self { is_enabled, allows_lines, check_timeout_ms: checks.then_some(timeout_ms) }
     }
-}
-
-fn describe_multi_address(setting: &Setting, _: &ServerConfig) -> Option<String> {
-    let effect = "members listen on and connect to all addresses of a server line";
-    is_true(&setting.value).then(|| takes_effect(effect))
 }
 
 fn failover_timeout_ms(key: &Number, settings: &Settings) -> u32 {

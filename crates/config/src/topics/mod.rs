@@ -26,7 +26,7 @@ pub mod txn_log;
 pub mod znodes;
 
 mod prelude {
-    pub(super) use crate::key::{Key, Release, takes_effect};
+    pub(super) use crate::key::Key;
     pub(super) use crate::settings::{Setting, Settings};
     pub(super) use crate::typed::*;
     pub(super) use crate::{ConfigError, Notice, ServerConfig};

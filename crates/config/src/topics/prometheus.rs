@@ -11,17 +11,13 @@ use crate::Scheme;
 topic! { "Prometheus endpoint";
     /// `org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider` opens the
     /// [endpoint](../operations/monitoring.md#prometheus).
-    CLASS: Raw = file("metricsProvider.className").raw("class name", "none")
-        .new_effect("the Prometheus endpoint opens an HTTP port")
-        .when(|it| it.http.prometheus.is_some());
+    CLASS: Raw = file("metricsProvider.className").raw("class name", "none");
     /// Address to bind.
     HOST: Text = file("metricsProvider.httpHost").text("host", "0.0.0.0");
     /// Port for HTTP. With `metricsProvider.httpsPort`, it opens only if it is set.
     PORT: Port = file("metricsProvider.httpPort").port("port", 7000);
     /// Port for HTTPS. If it equals `metricsProvider.httpPort`, it serves both.
-    HTTPS_PORT: Port = file("metricsProvider.httpsPort").port("port", 0).default_text("none")
-        .new_effect("the Prometheus endpoint serves HTTPS, and HTTP only if httpPort is set")
-        .when(|it| it.tls.metrics.is_some()).after(Release::V0_1_2);
+    HTTPS_PORT: Port = file("metricsProvider.httpsPort").port("port", 0).default_text("none");
     /// Require a trusted certificate from HTTPS clients.
     NEED_AUTH: Strict = file("metricsProvider.ssl.need.client.auth").strict().default_text("true");
     /// Ask HTTPS clients for a certificate, if none is required.

@@ -8,43 +8,34 @@ use super::prelude::*;
 topic! { "SASL for clients";
     /// JAAS file. [SASL](../operations/security.md#sasl-for-clients) is on if it has the server's
     /// section.
-    JAAS_FILE: Raw = define("java.security.auth.login.config").raw("path", "none")
-        .new_effect("clients are authenticated by its server section");
+    JAAS_FILE: Raw = define("java.security.auth.login.config").raw("path", "none");
     /// The server's section in the JAAS file.
-    SERVER_SECTION: Text = property("sasl.serverconfig").text("name", "Server").new_effect(APPLIES);
+    SERVER_SECTION: Text = property("sasl.serverconfig").text("name", "Server");
     /// Serve only clients that have authenticated with SASL. This overrides `enforce.auth.*`.
     REQUIRE_SASL: Strict = property("sessionRequireClientSASLAuth").strict();
     /// Keep a client connected, without an identity, if its exchange fails. It has no effect if
     /// `sasl` is enforced.
-    ALLOW_FAILED: Flag = property("allowSaslFailedClients").flag(false).new_effect(APPLIES);
+    ALLOW_FAILED: Flag = property("allowSaslFailedClients").flag(false);
     /// SASL user that passes every ACL check.
-    SUPER_USER: Raw = property("superUser").raw("id", "none").new_effect(IS_SUPER);
+    SUPER_USER: Raw = property("superUser").raw("id", "none");
     /// Another such user; the suffix is arbitrary.
-    SUPER_USERS: Raw = property("superUser.*").raw("id", "none").new_effect(IS_SUPER);
+    SUPER_USERS: Raw = property("superUser.*").raw("id", "none");
     /// Replaces the password of `user_super` in the JAAS file.
     SUPER_PASSWORD: Raw = property("SASLAuthenticationProvider.superPassword")
-        .raw("password", "none").new_effect(APPLIES);
+        .raw("password", "none");
     /// Every SASL user matches the `sasl` ACL entries that have this id.
-    ANY_USER_ID: Raw = property("letAnySaslUserDoX").raw("id", "none")
-        .new_effect("every SASL user matches this ACL id");
+    ANY_USER_ID: Raw = property("letAnySaslUserDoX").raw("id", "none");
     /// Kerberos configuration.
-    KRB5_CONF: Raw = define("java.security.krb5.conf").raw("path", "/etc/krb5.conf")
-        .new_effect(APPLIES);
+    KRB5_CONF: Raw = define("java.security.krb5.conf").raw("path", "/etc/krb5.conf");
     /// Stop the start if the Kerberos configuration has no default realm.
-    REQUIRE_KERBEROS: Flag = property("requireKerberosConfig").flag(false).new_effect(APPLIES);
+    REQUIRE_KERBEROS: Flag = property("requireKerberosConfig").flag(false);
     /// Rules that map a Kerberos principal to a short name.
-    AUTH_TO_LOCAL: Text = property("security.auth_to_local").text("rules", "DEFAULT")
-        .new_effect(APPLIES);
+    AUTH_TO_LOCAL: Text = property("security.auth_to_local").text("rules", "DEFAULT");
     /// Leave the host out of a client's id.
-    REMOVE_HOST: Flag = property("kerberos.removeHostFromPrincipal").flag(false)
-        .new_effect(APPLIES);
+    REMOVE_HOST: Flag = property("kerberos.removeHostFromPrincipal").flag(false);
     /// Leave the realm out of a client's id.
-    REMOVE_REALM: Flag = property("kerberos.removeRealmFromPrincipal").flag(false)
-        .new_effect(APPLIES);
+    REMOVE_REALM: Flag = property("kerberos.removeRealmFromPrincipal").flag(false);
 }
-
-const APPLIES: &str = "it applies to clients that use SASL";
-const IS_SUPER: &str = "this SASL user passes every ACL check";
 
 /// SASL on the client port.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

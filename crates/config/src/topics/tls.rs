@@ -15,9 +15,7 @@ topic! { "TLS";
     /// Address to bind for `secureClientPort`.
     SECURE_PORT_ADDRESS: Raw = file("secureClientPortAddress").raw("host", "all addresses");
     /// Serve both TLS and plaintext on `clientPort`.
-    CLIENT_UNIFICATION: Flag = property("client.portUnification").flag(false)
-        .new_effect("clientPort also serves TLS")
-        .when(|it| it.tls.client.as_ref().is_some_and(|client| client.is_unified));
+    CLIENT_UNIFICATION: Flag = property("client.portUnification").flag(false);
     /// Use TLS on the quorum and election ports.
     SSL_QUORUM: Flag = file("sslQuorum").flag(false).members();
     /// Accept both TLS and plaintext on those ports, for a [rolling
@@ -27,24 +25,21 @@ topic! { "TLS";
     QUORUM_RELOAD: Flag = file("sslQuorumReloadCertFiles").flag(true).members();
     /// Stores, protocols and checks: `ssl.NAME` for clients, `ssl.quorum.NAME` between servers.
     /// [TLS](../operations/tls.md#settings) lists the names.
-    SSL: Raw = property("ssl.*").only(is_known).raw("various", "none").changed(describe_key_store);
+    SSL: Raw = property("ssl.*").only(is_known).raw("various", "none");
     /// The [trusted issuers](../operations/tls.md#a-store-for-each-side) of clients, in place of
     /// `ssl.trustStore.*`.
-    SERVER_TRUST: Raw = property("ssl.server.trustStore.*").only(is_known).raw("various", "none")
-        .changed(describe_store_of_side).after(Release::V0_3_0);
+    SERVER_TRUST: Raw = property("ssl.server.trustStore.*").only(is_known).raw("various", "none");
     /// The trusted issuers of members that connect, in place of `ssl.quorum.trustStore.*`.
     QUORUM_SERVER_TRUST: Raw = property("ssl.quorum.server.trustStore.*").only(is_known)
-        .raw("various", "none").changed(describe_store_of_side).after(Release::V0_3_0);
+        .raw("various", "none");
     /// The certificate for connecting to other members, in place of `ssl.quorum.keyStore.*`.
     QUORUM_CLIENT_KEYS: Raw = property("ssl.quorum.client.keyStore.*").only(is_known)
-        .raw("various", "none").changed(describe_store_of_side).after(Release::V0_3_0);
+        .raw("various", "none");
     /// Selects the [rule for names](../operations/tls.md#names) in certificates, as in Java. It
     /// does not select FIPS cryptography.
     FIPS_MODE: Flag = property("fips-mode").flag(true);
     /// Certificate subject of the superuser, who passes every ACL check.
-    SUPER_USER: Raw = property("X509AuthenticationProvider.superUser").raw("subject", "none")
-        .new_effect("a client with this certificate passes every ACL check")
-        .when(|it| it.tls.client.is_some());
+    SUPER_USER: Raw = property("X509AuthenticationProvider.superUser").raw("subject", "none");
     // Java has no limit unless one is set (C-065).
     /// Limit on TLS handshakes with clients in progress. Further connections wait, or are closed if
     /// the key is set.
@@ -175,34 +170,6 @@ pub(crate) fn known_keys() -> impl Iterator<Item = String> {
 
 pub(super) fn is_known(key: &str) -> bool {
     known_keys().any(|known| known == key)
-}
-
-fn describe_store_of_side(setting: &Setting, config: &ServerConfig) -> Option<String> {
-    let has_quorum_tls = config.tls.quorum.is_some();
-    let effect = match setting.key.trim_start_matches("-Dzookeeper.") {
-        "ssl.server.trustStore.location" if config.tls.client.is_some() => {
-            "only this store decides which clients get in"
-        }
-        "ssl.quorum.server.trustStore.location" if has_quorum_tls => {
-            "only this store decides which members may connect"
-        }
-        "ssl.quorum.client.keyStore.location" if has_quorum_tls => {
-            "this member connects to the others with this certificate"
-        }
-        _ => return None,
-    };
-    Some(takes_effect(effect))
-}
-
-fn describe_key_store(setting: &Setting, config: &ServerConfig) -> Option<String> {
-    let who = match setting.key.trim_start_matches("-Dzookeeper.") {
-        "ssl.keyStore.location" if config.tls.client.is_some() => "clients",
-        "ssl.quorum.keyStore.location" if config.tls.quorum.is_some() => "members",
-        _ => return None,
-    };
-    Some(takes_effect(&format!(
-        "{who} can connect with TLS, and an unusable store stops the start"
-    )))
 }
 
 impl Reader<'_> {

@@ -15,8 +15,7 @@ topic! { "Transaction log";
     PRE_ALLOC_SIZE: Typed<u64> = property("preAllocSize").custom("KiB", 65_536, pre_alloc_kb);
     /// Start a new log file above this size, once a snapshot allows it (C-130); 0 or less is
     /// unlimited.
-    SIZE_LIMIT: LongLimit = property("txnLogSizeLimitInKb").long_limit("KiB", -1)
-        .changed(describe_size_limit).after(Release::V0_1_0);
+    SIZE_LIMIT: LongLimit = property("txnLogSizeLimitInKb").long_limit("KiB", -1);
 }
 
 /// The transaction log.
@@ -49,9 +48,4 @@ fn pre_alloc_kb(key: &Typed<u64>, settings: &Settings) -> u64 {
 fn fsync_warning_ms(key: &Typed<u64>, settings: &Settings) -> u64 {
     let number = settings.long(key).or_else(|| settings.long(&OLD_FSYNC_WARNING));
     number.map_or(key.default, |ms| ms.max(0).unsigned_abs())
-}
-
-fn describe_size_limit(_: &Setting, config: &ServerConfig) -> Option<String> {
-    let change = "now also causes snapshots, and a log exceeds it until one is written (C-130)";
-    config.txn_log.size_limit_kb.map(|_| change.to_owned())
 }

@@ -12,8 +12,7 @@ topic! { "Znodes and transactions";
     /// Interval between scans for empty containers and expired TTL znodes.
     CHECK_INTERVAL: Number = define("znode.container.checkIntervalMs").number("ms", 60_000).min(1);
     /// Limit on the deletions of containers and TTL znodes per minute.
-    MAX_PER_MINUTE: Number = define("znode.container.maxPerMinute").number("znodes", 10_000).min(1)
-        .changed(describe_reaping_rate).after(Release::V0_1_2);
+    MAX_PER_MINUTE: Number = define("znode.container.maxPerMinute").number("znodes", 10_000).min(1);
     /// Age at which a container that never had children is deleted; 0 is never.
     NEVER_USED_INTERVAL: LongLimit = define("znode.container.maxNeverUsedIntervalMs")
         .long_limit("ms", 0);
@@ -25,11 +24,6 @@ topic! { "Znodes and transactions";
     CLOSE_SESSION_TXN: Flag = property("closeSessionTxn.enabled").flag(true);
     /// Serve [ClickHouse Keeper's extensions](../internals/keeper-extensions.md) of the client protocol.
     KEEPER_EXTENSIONS: Flag = property("rookeeper.keeperExtensions").flag(false);
-}
-
-/// Up to 0.1.2, the server deleted at most one znode per millisecond.
-fn describe_reaping_rate(_: &Setting, config: &ServerConfig) -> Option<String> {
-    (config.reaper.max_per_minute > 60_000).then(|| "is now honored above 60,000".into())
 }
 
 /// Feature flags for the tree and its transactions.

@@ -250,16 +250,6 @@ pub fn owner(metadata: &Metadata) -> u32 {
     }
 }
 
-/// True if the file's group may write it; false on Windows.
-#[must_use]
-#[cfg_attr(windows, expect(unused_variables, reason = "files have no group"))]
-pub fn is_group_writable(metadata: &Metadata) -> bool {
-    cfg_select! {
-        unix => metadata.mode() & 0o020 != 0,
-        _ => false,
-    }
-}
-
 /// Opens a file for reading. On Unix, it must belong to the user `uid` or to root, and not be
 /// world-writable. Its group may write it, because a pod's `fsGroup` allows that at each start.
 ///

@@ -15,8 +15,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "ZOO.CFG")]
     config: Option<String>,
 
-    /// Print every detail, with the changes since earlier releases and the differences from Apache
-    /// ZooKeeper.
+    /// Print every detail, with the differences from Apache ZooKeeper.
     #[arg(long)]
     all: bool,
 

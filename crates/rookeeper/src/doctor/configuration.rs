@@ -1,25 +1,12 @@
 //! The checks of `doctor` that read only the settings, and the files that they name.
 
-use command::CommandResult;
 use config::{JmxExporter, LimitsPlace, ServerConfig, Severity, limits_file};
 use formats::finding::{Finding, Kind};
 use metrics::jmx::JmxRules;
-use server::EarlierServer;
 
 use super::arguments::Request;
-use super::members;
 use super::report::Check;
 use crate::serve::configure;
-
-/// The results that scripts can see change, whatever the settings are.
-const CORRECTIONS: [&str; 3] = [
-    "after 0.3.0, `status` and `doctor` also exit with 1 for a certificate, a disk or a sequence \
-     counter that would fail",
-    "after 0.2.0, `status` is degraded by an unanswered question or a known loss, routine \
-     replaced.* copies are purged, `find --delete` refuses the znodes of known applications, `lock` \
-     dies of its job's SIGINT, and canonicalize=true in krb5.conf changes the id of our clients",
-    "see docs/reference/upgrade-notes.md",
-];
 
 pub(super) fn check_settings(request: &Request, config: &ServerConfig) -> Check {
     let mut check = Check::new("configuration", "configuration");
@@ -93,19 +80,6 @@ fn describe_ports(config: &ServerConfig, check: &mut Check) {
         let text = "the server's user and root are its superusers (rookeeper.localOperators)";
         check.details.push(text.into());
     }
-}
-
-/// Names the settings whose effect has changed, if an earlier release may have run here last.
-pub(super) fn list_upgrade_notes(request: &Request, config: &ServerConfig) -> CommandResult<Check> {
-    let mut check = Check::new("upgrade", "changes since earlier releases");
-
-    let has_run = EarlierServer::find(config) == Some(EarlierServer::Rookeeper);
-    if request.shows_all || (has_run && !members::is_up_to_date(config)?) {
-        let of_limits = cli::ensemble::limits::place(config).upgrade_note();
-        let notes = config.upgrade_notes.iter().chain(&of_limits).map(String::as_str);
-        check.facts.extend(notes.chain(CORRECTIONS).map(|note| format!("- {note}")));
-    }
-    Ok(check)
 }
 
 pub(super) fn check_jmx_rules(JmxExporter { port, rules, .. }: &JmxExporter) -> Check {

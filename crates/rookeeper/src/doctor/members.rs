@@ -10,7 +10,7 @@ use config::ServerConfig;
 use formats::finding::{Finding, Kind};
 use ops::members::{Inspector, Members, Probe, Row};
 use rookeeper_client::Server;
-use server::{DataDirectory, DoctorReport};
+use server::DoctorReport;
 
 use super::ensemble_check::{EnsembleCheck, java_release, weigh};
 use super::report::Check;
@@ -73,16 +73,6 @@ fn drop_known(row: &mut Row, known: &[Finding], own_id: Option<i64>) {
         let is_shared = finding.is(Kind::CounterHigh) || finding.is(Kind::CounterExhausted);
         !((is_own || is_shared) && known.iter().any(is_shown))
     });
-}
-
-/// True if this release is known to have served the data last, so that no upgrade lies ahead.
-pub(super) fn is_up_to_date(config: &ServerConfig) -> CommandResult<bool> {
-    if !DataDirectory::is_in_use(&config.dirs.options()) {
-        return Ok(DataDirectory::was_left_by_this_release(&config.dirs.options()));
-    }
-
-    let build = server::version::full_version().split(',').next();
-    Ok(ask_own_server(config)?.srvr.version.is_some_and(|it| it.split(',').next() == build))
 }
 
 fn ask_own_server(config: &ServerConfig) -> CommandResult<Row> {

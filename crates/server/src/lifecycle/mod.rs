@@ -240,7 +240,6 @@ impl Server {
         let (stages, stage) = watch::channel(Stage::Serving);
         spawn_purge(config, &directory, stage.clone(), is_lost)?;
         record_retention(config);
-        directory.record_release();
 
         let limits_file = LimitsFile::load(config);
         let limits = limits_file.limits.clone();

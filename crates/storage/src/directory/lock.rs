@@ -5,14 +5,10 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use platform::file::{is_at, is_in_lock_table, write_all_at};
+use platform::file::{is_at, is_in_lock_table};
 
 use crate::error::Error;
 use crate::file_name::LOCK_FILE;
-
-/// What a server leaves in the lock file at a clean stop, so that `doctor` knows that no upgrade
-/// lies ahead. Every release replaces it with its process id at the next start.
-const STOPPED: &str = concat!("stopped ", env!("CARGO_PKG_VERSION"), "\n");
 
 /// A directory locked by this process. The kernel releases the lock when the process ends.
 ///
@@ -29,8 +25,6 @@ pub(super) struct Lock {
     path: PathBuf,
     /// True if this start created the file and recovery has not succeeded yet.
     is_tentative: AtomicBool,
-    /// True if a server holds the lock, and not a tool.
-    is_of_server: AtomicBool,
 }
 
 impl Lock {
@@ -38,8 +32,7 @@ impl Lock {
         let path = dir.join(LOCK_FILE);
         let (file, is_new) = lock_file(dir, &path)?;
         let is_tentative = AtomicBool::new(is_new);
-        let is_of_server = AtomicBool::new(false);
-        let mut lock = Lock { file, directory: None, path, is_tentative, is_of_server };
+        let mut lock = Lock { file, directory: None, path, is_tentative };
 
         if let Ok(directory) = File::open(dir) {
             match directory.try_lock() {
@@ -66,11 +59,6 @@ impl Lock {
     pub(super) fn keep_file(&self) {
         self.is_tentative.store(false, Ordering::Relaxed);
     }
-
-    /// Leaves this release's version in the lock file after the lock is dropped.
-    pub(super) fn record_release(&self) {
-        self.is_of_server.store(true, Ordering::Relaxed);
-    }
 }
 
 impl Drop for Lock {
@@ -81,8 +69,7 @@ impl Drop for Lock {
         } else if let Some(file) = &self.file {
             // Clear the process id, which may be reused. Only the lock decides who holds the
             // directory.
-            let rest = if *self.is_of_server.get_mut() { STOPPED } else { "" };
-            let _ = file.set_len(0).and_then(|()| write_all_at(file, rest.as_bytes(), 0));
+            let _ = file.set_len(0);
         }
     }
 }
@@ -142,12 +129,6 @@ pub(super) fn holder(dir: &Path) -> Option<u32> {
 
 fn read_pid(dir: &Path) -> Option<u32> {
     fs::read_to_string(dir.join(LOCK_FILE)).ok()?.trim().parse().ok()
-}
-
-/// True if the last process that locked `dir` was a server of this release, and has stopped
-/// cleanly.
-pub(super) fn was_left_by_this_release(dir: &Path) -> bool {
-    fs::read_to_string(dir.join(LOCK_FILE)).is_ok_and(|content| content == STOPPED)
 }
 
 /// Returns the file, and whether this call created it.

@@ -106,18 +106,6 @@ impl DataDirectory {
         Ok(DataDirectory { placement, ..DataDirectory::new(Arc::new(RealDisk), layout, locks) })
     }
 
-    /// Makes the lock files name this release once the server has stopped.
-    pub fn record_release(&self) {
-        self.locks().iter().for_each(Lock::record_release);
-    }
-
-    /// True if a server of this release is known to have used the directories last.
-    #[must_use]
-    pub fn was_left_by_this_release(options: &DirectoryOptions) -> bool {
-        let layout = Layout::new(&options.data_dir, &options.data_log_dir);
-        lock::was_left_by_this_release(&layout.snap_dir)
-    }
-
     /// True if a running Java server is seen to use the directories.
     #[must_use]
     pub fn is_used_by_java(options: &DirectoryOptions) -> bool {
