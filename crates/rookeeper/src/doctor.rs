@@ -1,8 +1,12 @@
 //! `rookeeper doctor`: runs the checks, and gives the verdict. Only `report` prints.
+//!
+//! The facts come from `config`, from the server's dry run of its start, and from the checks that
+//! a running server also makes (`server::health`). What only `doctor` says is decided here.
 
 mod arguments;
 mod configuration;
 mod data;
+mod differences;
 mod ensemble_check;
 mod java_server;
 mod members;
@@ -15,7 +19,7 @@ use std::process::ExitCode;
 use command::{CommandError, CommandResult};
 use config::ServerConfig;
 use formats::finding::{Finding, Kind, Severity};
-use server::{DoctorReport, EarlierServer};
+use server::DryRun;
 
 use self::arguments::Request;
 use self::java_server::JavaServer;
@@ -85,9 +89,9 @@ fn check_start(
     if let Some(exporter) = &config.http.jmx_exporter {
         report.add(configuration::check_jmx_rules(exporter));
     }
-    report.add(configuration::check_client_limits(&cli::ensemble::limits::place(config)));
+    report.add(configuration::check_client_limits(config));
 
-    let data = match with_progress(|progress| DoctorReport::collect(config, progress)) {
+    let data = match with_progress(|progress| DryRun::run(config, progress)) {
         Ok(data) => data,
         Err(error) => {
             let mut check = data::new_check(config);
@@ -108,20 +112,21 @@ fn check_start(
     let is_migration = request.shows_all
         || java.is_some()
         || members.has_java
-        || EarlierServer::find(config) == Some(EarlierServer::Java);
+        || java_server::has_left_data(config);
     let java_release = java.and_then(|it| it.release).max(members.java_release);
     let charset = java.and_then(|it| it.charset.clone());
 
-    let mut differences = java_server::list_differences(&data, is_migration, request.shows_all);
+    let mut differences = differences::list(config, &data, is_migration, request.shows_all);
     differences.findings.extend(java_server::check_charset(
         &request.words,
+        config,
         charset,
         is_migration,
         &data,
     ));
     report.add(differences);
     if java_release >= Some([3, 10, 0]) || request.shows_all {
-        report.add(java_server::list_newer_defaults(config));
+        report.add(differences::list_newer_defaults(config));
     }
 
     Ok(judge(config, report))

@@ -6,7 +6,7 @@
 //! core (flat combining).
 //!
 //! # Modules
-//! - `lifecycle/`: the start, the stop, and the settings of the other parts.
+//! - `lifecycle/`: the start and its dry run, the stop, and the settings of the other parts.
 //! - `client/`: the client port, with a task for each connection.
 //! - `disk/`: the threads that write the log and snapshots, and purge old files.
 //! - `quorum/`: the ports and links between members. Calls to a KDC have their own thread.
@@ -30,7 +30,7 @@ mod quorum;
 
 mod admin;
 
-mod health;
+pub mod health;
 
 mod driver;
 mod http;
@@ -50,10 +50,7 @@ pub use audit::AUDIT_TARGET;
 pub use config;
 pub use driver::BARE_STATE_TARGET;
 pub use engine::set_ensemble_id;
-pub use health::certificates::{
-    check_all as check_certificates, check_dialing_usage, find_own_refusal,
-};
-pub use lifecycle::doctor::{DoctorReport, EarlierServer};
+pub use lifecycle::dry_run::DryRun;
 pub use lifecycle::running_members::find_running_members;
 pub use lifecycle::signals::Signals;
 pub use lifecycle::survivor::Survivor;

@@ -70,7 +70,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "rookeeper",
         &[
             "platform", "formats", "command", "config", "image", "inspect", "server", "cli",
-            "bench", "metrics", "ops", "console", "client", "storage", "tls", "tree",
+            "bench", "metrics", "ops", "console", "client", "storage", "tls", "tree", "wire",
         ],
     ),
 ];

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use clap::ArgMatches;
 use command::{CommandError, CommandResult, eprint_line};
-use config::{CommandLine, ConfigError, HostEnv, ServerConfig, SystemEnv, Unlisted};
+use config::{CommandLine, ConfigError, HostEnv, LimitsPlace, ServerConfig, SystemEnv, Unlisted};
 use formats::connect_string::split_chroot;
 use formats::member_report::{Directories, Question};
 use ops::LocalMember;
+use platform::file;
+use platform::host::effective_uid;
 use rookeeper_client::{Client, Server};
 use storage::{DataDirectory, DirectoryOptions};
 
@@ -245,9 +247,17 @@ fn chroot(connection: &ConnectionOptions) -> &str {
     split_chroot(&connection.server).1
 }
 
-/// The user of the process that has the local socket of `data_dir`, and the lock on its data.
+/// The place of the limits, as the server judges it. A stopped server's user is assumed to own its
+/// data files.
 #[must_use]
-pub fn server_uid(data_dir: &Path) -> Option<u32> {
+pub fn limits_place(config: &ServerConfig) -> LimitsPlace {
+    let data_dir = &config.dirs.data_dir;
+    let owner = || data_dir.join("version-2").metadata().ok().map(|it| file::owner(&it));
+    LimitsPlace::new(config, server_uid(data_dir).or_else(owner).unwrap_or_else(effective_uid))
+}
+
+/// The user of the process that has the local socket of `data_dir`, and the lock on its data.
+fn server_uid(data_dir: &Path) -> Option<u32> {
     runtime::block_on(async { Ok(LocalMember::find_user(data_dir).await) }).ok()?
 }
 

@@ -13,6 +13,7 @@ use platform::host::{effective_uid, name_of_user};
 use serde_json::{Value, json};
 use storage::DataDirectory;
 
+use crate::common::local::limits_place;
 use crate::common::output::CommandOutput;
 
 /// How long a running server may take to load the file.
@@ -61,17 +62,6 @@ enum Action {
     },
 }
 
-/// The place of the limits, as the server judges it. A stopped server's user is assumed to own its
-/// data files.
-pub fn place(config: &ServerConfig) -> LimitsPlace {
-    let data_dir = &config.dirs.data_dir;
-    let owner = || data_dir.join("version-2").metadata().ok().map(|it| file::owner(&it));
-    LimitsPlace::new(
-        config,
-        crate::common::local::server_uid(data_dir).or_else(owner).unwrap_or_else(effective_uid),
-    )
-}
-
 impl Arguments {
     pub(super) fn run(self) -> CommandResult<ExitCode> {
         list_or_change(&self)?;
@@ -87,7 +77,7 @@ fn list_or_change(Arguments { action, config, json }: &Arguments) -> CommandResu
             .advise("pass --config, or go to the server's working directory"));
     }
 
-    let place = place(&config);
+    let place = limits_place(&config);
     let in_file = |error: String| CommandError::new(format!("{}: {error}", place.path.display()));
     let _turn = action.as_ref().and_then(|_| wait_for_turn(&config));
     let is_new = action.is_some() && place.path.try_exists().is_ok_and(|exists| !exists);

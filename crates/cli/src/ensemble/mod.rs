@@ -1,9 +1,9 @@
 //! The subcommands that operate an ensemble.
 
-pub mod certs;
+mod certs;
 mod cluster;
 mod four_letter;
-pub mod limits;
+mod limits;
 mod read_members;
 mod sessions;
 mod status;

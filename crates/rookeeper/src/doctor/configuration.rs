@@ -1,6 +1,7 @@
 //! The checks of `doctor` that read only the settings, and the files that they name.
 
-use config::{JmxExporter, LimitsPlace, ServerConfig, Severity, limits_file};
+use cli::common::local::limits_place;
+use config::{JmxExporter, ServerConfig, Severity, limits_file};
 use formats::finding::{Finding, Kind};
 use metrics::jmx::JmxRules;
 
@@ -97,7 +98,8 @@ pub(super) fn check_jmx_rules(JmxExporter { port, rules, .. }: &JmxExporter) -> 
     check
 }
 
-pub(super) fn check_client_limits(place: &LimitsPlace) -> Check {
+pub(super) fn check_client_limits(config: &ServerConfig) -> Check {
+    let place = limits_place(config);
     let mut check =
         Check::new("client-limits", format!("client limits in {}", place.path.display()));
     let Some(content) = place.read().transpose() else { return check };

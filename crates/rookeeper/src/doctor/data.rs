@@ -6,20 +6,29 @@ use std::io::ErrorKind;
 use command::Suggestion;
 use config::ServerConfig;
 use formats::finding::{Finding, Kind};
-use server::{DataDirectory, DoctorReport, Origin, Progress, ServerError};
+use server::{DataDirectory, DryRun, Origin, Progress, ServerError, has_quorum_without_me};
 
+use super::differences;
 use super::report::Check;
+
+const RESYNC: &str = "if `doctor` finds intact data on the other voters, restart this member, which \
+    then gets the leader's; if not, and it still runs, first save its tree with `rookeeper export`";
 
 pub(super) fn new_check(config: &ServerConfig) -> Check {
     Check::new("data", format!("data in {}", config.dirs.data_dir.display()))
 }
 
-pub(super) fn describe(config: &ServerConfig, data: &DoctorReport) -> Check {
+pub(super) fn describe(config: &ServerConfig, data: &DryRun) -> Check {
     let mut check = new_check(config);
     check.findings.clone_from(&data.findings);
+    check.findings.extend(differences::check_risks(data));
+    check.findings.extend(check_ports(&data.ports_in_use).filter(|_| !data.is_in_use));
+    check.findings.extend(check_history(config));
+    check.findings.extend(check_autocreate(config, data));
+    check.findings.extend(data.loss.as_ref().map(advise_resync));
     check.findings.extend(find_unreadable_locks(config));
 
-    let DoctorReport { zxid, znodes, sessions, ephemerals, .. } = data;
+    let DryRun { zxid, znodes, sessions, ephemerals, .. } = data;
     check.fact(match data.origin {
         Origin::FirstStart => "empty; the server creates a new database".to_owned(),
         Origin::Unformatted => "no database; the server gets a snapshot from the leader".to_owned(),
@@ -34,6 +43,39 @@ pub(super) fn describe(config: &ServerConfig, data: &DoctorReport) -> Check {
     check.facts.extend(data.ensemble_id.map(|id| format!("ensemble id {id}")));
     check.facts.extend(config.snapshots.snap_count.and_then(|it| describe_snap_count(it, *znodes)));
     check
+}
+
+fn check_ports(in_use: &[String]) -> Option<Finding> {
+    let problem = format!("{} is in use by a running server or another process", in_use.join(", "));
+    let remedy = "stop it before this server starts";
+    (!in_use.is_empty()).then(|| Finding::new(Kind::PortInUse, problem, remedy))
+}
+
+fn check_history(config: &ServerConfig) -> Option<Finding> {
+    let problem = format!(
+        "autopurge keeps only {} snapshots, so a few restarts can erase what `rookeeper undo` needs",
+        config.purge.snap_retain_count
+    );
+    let is_short = config.purge.interval.is_some() && config.history.retention_ms.is_none();
+    is_short.then(|| Finding::new(Kind::HistoryShort, problem, "set rookeeper.historyRetention=7d"))
+}
+
+/// A new ensemble needs the default for its first start, so the advice waits until there is data.
+fn check_autocreate(config: &ServerConfig, data: &DryRun) -> Option<Finding> {
+    let ensemble = config.ensemble.as_ref()?;
+    let has_joined = data.epochs.current.is_some_and(|epoch| epoch > 0);
+    let applies = config.snapshots.db_autocreate && has_joined && has_quorum_without_me(ensemble);
+
+    let problem = "after a lost disk this member would look new, and its vote could elect a leader \
+                   that lacks acknowledged writes";
+    let remedy = "add db.autocreate=false to zoo.cfg on every member";
+    applies.then(|| Finding::new(Kind::Autocreate, problem, remedy))
+}
+
+fn advise_resync(loss: &storage::Finding) -> Finding {
+    let mut finding = Finding::of_message(Kind::DataDamaged, &loss.to_string());
+    finding.remedy = format!("{RESYNC}; otherwise {}", finding.remedy);
+    finding
 }
 
 /// What an explicit `snapCount` costs, if the tree has more znodes than that.

@@ -9,7 +9,7 @@ use formats::finding::{Finding, Kind};
 use metrics::jmx::JmxRules;
 use ops::members::parse_release;
 use platform::process::Process;
-use server::DoctorReport;
+use server::DryRun;
 
 use super::ensemble_check::Release;
 use super::report::{Check, Report};
@@ -73,24 +73,15 @@ pub(super) fn compare(
     Some(JavaServer { release: find_release(java), charset })
 }
 
-/// The differences need no action by themselves, so only their number is shown by default.
-pub(super) fn list_differences(data: &DoctorReport, is_migration: bool, shows_all: bool) -> Check {
-    let mut check = Check::new("differences", "differences from Apache ZooKeeper");
-    if is_migration && !data.differences.is_empty() {
-        check.details.extend(data.differences.iter().map(|line| format!("- {line}")));
-        if !shows_all {
-            let count = data.differences.len();
-            check.fact(format!("those that apply to this server: {count}; --all lists them"));
-        }
+/// True if only Java has run on the data: there are logs, but not the lock file that every release
+/// of Rookeeper leaves.
+pub(super) fn has_left_data(config: &ServerConfig) -> bool {
+    if config.dirs.data_dir.join("version-2").join(storage::LOCK_FILE).exists() {
+        return false;
     }
-    check
-}
 
-pub(super) fn list_newer_defaults(config: &ServerConfig) -> Check {
-    let mut check =
-        Check::new("newer-defaults", "defaults that differ from ZooKeeper 3.10 (C-234)");
-    check.facts.extend(config.newer_defaults.iter().map(|line| format!("- {line}")));
-    check
+    let Ok(files) = config.dirs.data_log_dir.join("version-2").read_dir() else { return false };
+    files.flatten().any(|file| file.file_name().to_string_lossy().starts_with("log."))
 }
 
 /// The ports on which only one of the two servers listens.
@@ -154,13 +145,15 @@ fn find_release(java: JavaProcess) -> Option<Release> {
 /// is ASCII, so only the operator can rule that out, with a flag among the arguments.
 pub(super) fn check_charset(
     words: &[String],
+    config: &ServerConfig,
     of_java: Option<Charset>,
     is_migration: bool,
-    data: &DoctorReport,
+    data: &DryRun,
 ) -> Option<Finding> {
     let of_flags = |line: Result<CommandLine, _>| Charset::of_flags(&line.ok()?);
     let is_confirmed = of_flags(CommandLine::read(words, |_| None)).is_some_and(|it| it.is_utf8);
-    if is_confirmed || !data.has_digest_logins {
+    let has_digest_logins = config.access.super_digest.is_some() || data.has_digest_acls;
+    if is_confirmed || !has_digest_logins {
         return None;
     }
 

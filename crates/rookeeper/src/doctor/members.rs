@@ -10,7 +10,7 @@ use config::ServerConfig;
 use formats::finding::{Finding, Kind};
 use ops::members::{Inspector, Members, Probe, Row};
 use rookeeper_client::Server;
-use server::DoctorReport;
+use server::DryRun;
 
 use super::ensemble_check::{EnsembleCheck, java_release, weigh};
 use super::report::Check;
@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// files.
 pub(super) fn check_members(
     config: &ServerConfig,
-    data: &DoctorReport,
+    data: &DryRun,
     known: &[Finding],
 ) -> CommandResult<EnsembleCheck> {
     let Some(ensemble) = &config.ensemble else { return check_standalone(config, data, known) };
@@ -43,11 +43,11 @@ pub(super) fn check_members(
 
 fn check_standalone(
     config: &ServerConfig,
-    data: &DoctorReport,
+    data: &DryRun,
     known: &[Finding],
 ) -> CommandResult<EnsembleCheck> {
     let mut result = EnsembleCheck::empty(Check::new("running-server", "the running server"));
-    if !data.is_running {
+    if data.ports_in_use.is_empty() {
         return Ok(result);
     }
 

@@ -4,7 +4,7 @@
 
 use config::{Ensemble, OwnTicket, ServerConfig, ServerLogin};
 use formats::finding::{Finding, Kind, Severity};
-use server::{check_certificates, check_dialing_usage, find_own_refusal};
+use server::health::certificates::{self, check_dialing_usage, find_own_refusal};
 use tls::{Context, Purpose, Settings, Side};
 
 use super::report::Check;
@@ -28,7 +28,7 @@ pub(super) fn check(config: &ServerConfig) -> Check {
 }
 
 fn now_secs() -> i64 {
-    cli::ensemble::certs::now_secs().cast_signed()
+    jiff::Timestamp::now().as_second()
 }
 
 fn check_stores(config: &ServerConfig, check: &mut Check) {
@@ -43,7 +43,7 @@ fn check_stores(config: &ServerConfig, check: &mut Check) {
     let of_http: Vec<_> = of_http.filter_map(load).collect();
 
     let all = client.iter().chain(&quorum).chain(&of_http);
-    check.findings.extend(check_certificates(all, now_secs()));
+    check.findings.extend(certificates::check_all(all, now_secs()));
 
     if let Some(context) = &client {
         check_port("TLS for clients", context, &hosts, check);
@@ -69,7 +69,7 @@ fn check_standby(settings: &Settings, hosts: &[&str], check: &mut Check) {
 
     match Context::load(settings.clone()) {
         Ok(context) => {
-            check.findings.extend(check_certificates([&context].into_iter(), now_secs()));
+            check.findings.extend(certificates::check_all([&context].into_iter(), now_secs()));
             check_port(TITLE, &context, hosts, check);
         }
         Err(error) => {

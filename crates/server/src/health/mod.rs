@@ -13,7 +13,7 @@
 //! - `peers`: what the probes of the other voters have shown.
 //! - `monitor`: the thread that repeats the checks, and logs each change.
 
-pub(crate) mod certificates;
+pub mod certificates;
 pub(crate) mod counters;
 pub(crate) mod disk;
 mod monitor;

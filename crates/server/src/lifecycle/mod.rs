@@ -4,8 +4,7 @@
 mod acceptors;
 mod audit;
 mod auth_gaps;
-mod differences;
-pub(crate) mod doctor;
+pub(crate) mod dry_run;
 mod http_thread;
 mod io_threads;
 mod limits_file;

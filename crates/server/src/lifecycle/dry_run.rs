@@ -1,4 +1,4 @@
-//! The checks of `rookeeper doctor`: a dry run of startup and recovery that changes no file.
+//! A dry run of startup and recovery, which changes no file.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -18,23 +18,18 @@ use crate::config::ServerConfig;
 use crate::health::counters;
 use crate::health::disk::{DiskCheck, TreeSize, nearest};
 use crate::lifecycle::audit::probe_audit;
-use crate::lifecycle::differences::{self, DataFacts};
 use crate::lifecycle::ports::probe_ports;
 use crate::lifecycle::recovery::check_database;
 use crate::lifecycle::settings::engine_settings;
 use crate::lifecycle::{ServerError, auth_gaps};
 use crate::net::tls::ServerTls;
-use crate::quorum::has_quorum_without_me;
 
 /// What a start writes at the least: a watermark, and the beginning of a log.
 const START_BYTES: usize = 16 << 10;
 
-const RESYNC: &str = "if `doctor` finds intact data on the other voters, restart this member, which \
-    then gets the leader's; if not, and it still runs, first save its tree with `rookeeper export`";
-
 /// The state that a server would recover from a data directory.
 #[derive(Clone, Debug)]
-pub struct DoctorReport {
+pub struct DryRun {
     /// The zxid of the last transaction.
     pub zxid: Zxid,
     /// The source from which the state was recovered.
@@ -45,32 +40,39 @@ pub struct DoctorReport {
     pub sessions: usize,
     /// Number of ephemeral znodes.
     pub ephemerals: usize,
-    /// True if an ACL or `superDigest` has the hash of a password.
-    pub has_digest_logins: bool,
+    /// The number of entries in the longest ACL.
+    pub longest_acl: usize,
+    /// True if an ACL has the hash of a password.
+    pub has_digest_acls: bool,
     /// False if a path is not ASCII.
     pub has_portable_digest: bool,
-    /// True if a port of the configuration is in use, probably by this server.
-    pub is_running: bool,
+    /// The size of the newest snapshot.
+    pub snapshot_bytes: u64,
+    /// The number of logs that recovery needs.
+    pub needed_logs: usize,
+    /// The ports of the configuration that are in use, probably by this server.
+    pub ports_in_use: Vec<String>,
+    /// True if a server is seen to run on the directories.
+    pub is_in_use: bool,
     /// The epoch files.
     pub epochs: Epochs,
     /// The committed id of the member's ensemble, if it has one.
     pub ensemble_id: Option<EnsembleId>,
-    /// What is wrong with the data, its disk and the ports. With [`Kind::DataDamaged`], a member
-    /// would start without its data, and resync.
+    /// What the server would report about its data and its disk.
     pub findings: Vec<Finding>,
-    /// Differences from Apache ZooKeeper that apply to this configuration and data.
-    pub differences: Vec<String>,
+    /// The damage because of which a member would start without its data, and resync.
+    pub loss: Option<storage::Finding>,
 }
 
-impl DoctorReport {
+impl DryRun {
     /// Loads the data as a startup with `config` would. Safe while a server runs on the directory.
     ///
     /// # Errors
     /// Returns the error with which startup would fail.
-    pub fn collect(
+    pub fn run(
         config: &ServerConfig,
         progress: &mut dyn FnMut(Progress),
-    ) -> Result<DoctorReport, ServerError> {
+    ) -> Result<DryRun, ServerError> {
         probe_audit(config)?;
         ServerTls::load(&config.tls)?;
         let ports_in_use = probe_ports(config)?;
@@ -84,25 +86,22 @@ impl DoctorReport {
         let (recovered, loss) = engine::recover_tree(&directory, &settings, progress)?;
         check_database(config, &recovered)?;
         check_room(config, &recovered)?;
-        let mut report = DoctorReport::describe(config, &directory, &recovered, &ports_in_use)?;
+        let mut report = DryRun::describe(config, &directory, &recovered, ports_in_use)?;
         engine::boot::<()>(Arc::new(directory), &settings, recovered, Clock::start().now(), 0)?;
 
-        if let Some(loss) = loss {
-            // The other errors describe the empty tree.
+        if loss.is_some() {
+            // These errors describe the empty tree.
             report.findings.retain(|it| !it.is(Kind::KeptOut) && !it.is(Kind::AclScheme));
-            let mut finding = Finding::of_message(Kind::DataDamaged, &loss.to_string());
-            finding.remedy = format!("{RESYNC}; otherwise {}", finding.remedy);
-            report.findings.push(finding);
         }
-        Ok(report)
+        Ok(DryRun { loss, ..report })
     }
 
     fn describe(
         config: &ServerConfig,
         directory: &DataDirectory,
         recovered: &Recovered,
-        ports_in_use: &[String],
-    ) -> Result<DoctorReport, Error> {
+        ports_in_use: Vec<String>,
+    ) -> Result<DryRun, Error> {
         let tree = &recovered.tree;
         let is_in_use = DataDirectory::is_in_use(&config.dirs.options());
 
@@ -117,12 +116,6 @@ impl DoctorReport {
             stored => stored?.map(|stored| stored.identity),
         };
 
-        let facts = DataFacts {
-            snapshot_bytes: directory.snapshot_bytes()?,
-            longest_acl: tree.longest_acl(),
-            needed_logs: directory.count_needed_logs()?,
-        };
-
         let disk = DiskCheck::new(config);
         let mut findings = disk.check_space(directory, TreeSize::of(tree), false);
         findings.extend(disk.check_permissions());
@@ -132,22 +125,18 @@ impl DoctorReport {
             quarantine
                 .map(|reason| Finding::of_message(Kind::KeptOut, &quarantine_notice(&reason))),
         );
-
         findings.extend(found.map(|it| Finding::of_message(Kind::DataIrregular, &it.to_string())));
-        findings.extend(
-            differences::find_risks(facts).map(|it| Finding::of_message(Kind::Compatibility, &it)),
-        );
-        findings.extend(check_ports(ports_in_use).filter(|_| !is_in_use));
-        findings.extend(check_history(config));
-        findings.extend(check_autocreate(config, recovered));
 
-        Ok(DoctorReport {
-            differences: differences::find(config, facts),
+        Ok(DryRun {
             findings,
-            is_running: !ports_in_use.is_empty(),
+            loss: None,
+            ports_in_use,
+            is_in_use,
+            snapshot_bytes: directory.snapshot_bytes()?,
+            needed_logs: directory.count_needed_logs()?,
+            longest_acl: tree.longest_acl(),
+            has_digest_acls: tree.acl_schemes().contains("digest"),
             has_portable_digest: tree.has_portable_digest(),
-            has_digest_logins: config.access.super_digest.is_some()
-                || tree.acl_schemes().contains("digest"),
             zxid: tree.last_zxid(),
             origin: recovered.origin,
             znodes: tree.node_count(),
@@ -157,56 +146,6 @@ impl DoctorReport {
             ensemble_id: identity.filter(|it| it.is_committed).map(|it| it.id),
         })
     }
-}
-
-/// The kind of server that has run on a data directory. No file records its release.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EarlierServer {
-    /// Every release of Rookeeper leaves its lock file.
-    Rookeeper,
-    /// There are logs, but no lock file.
-    Java,
-}
-
-impl EarlierServer {
-    /// Returns `None` for a directory that is new, freshly restored or unreadable.
-    #[must_use]
-    pub fn find(config: &ServerConfig) -> Option<EarlierServer> {
-        if config.dirs.data_dir.join("version-2").join(storage::LOCK_FILE).exists() {
-            return Some(EarlierServer::Rookeeper);
-        }
-
-        let mut files = config.dirs.data_log_dir.join("version-2").read_dir().ok()?.flatten();
-        let has_logs = files.any(|file| file.file_name().to_string_lossy().starts_with("log."));
-        has_logs.then_some(EarlierServer::Java)
-    }
-}
-
-fn check_ports(in_use: &[String]) -> Option<Finding> {
-    let problem = format!("{} is in use by a running server or another process", in_use.join(", "));
-    let remedy = "stop it before this server starts";
-    (!in_use.is_empty()).then(|| Finding::new(Kind::PortInUse, problem, remedy))
-}
-
-fn check_history(config: &ServerConfig) -> Option<Finding> {
-    let problem = format!(
-        "autopurge keeps only {} snapshots, so a few restarts can erase what `rookeeper undo` needs",
-        config.purge.snap_retain_count
-    );
-    let is_short = config.purge.interval.is_some() && config.history.retention_ms.is_none();
-    is_short.then(|| Finding::new(Kind::HistoryShort, problem, "set rookeeper.historyRetention=7d"))
-}
-
-/// A new ensemble needs the default for its first start, so the advice waits until there is data.
-fn check_autocreate(config: &ServerConfig, recovered: &Recovered) -> Option<Finding> {
-    let ensemble = config.ensemble.as_ref()?;
-    let has_joined = recovered.epochs.current.is_some_and(|epoch| epoch > 0);
-    let applies = config.snapshots.db_autocreate && has_joined && has_quorum_without_me(ensemble);
-
-    let problem = "after a lost disk this member would look new, and its vote could elect a leader \
-                   that lacks acknowledged writes";
-    let remedy = "add db.autocreate=false to zoo.cfg on every member";
-    applies.then(|| Finding::new(Kind::Autocreate, problem, remedy))
 }
 
 /// The dry run writes only to memory, so it does not notice a full disk by itself.

@@ -1,7 +1,11 @@
 //! The warnings of `doctor` about differences from Apache ZooKeeper on which scripts, dashboards or
 //! clients may rely. Each applies to this installation, and ends with its row of the ledger.
 
-use crate::config::ServerConfig;
+use config::ServerConfig;
+use formats::finding::{Finding, Kind};
+use server::DryRun;
+
+use super::report::Check;
 
 /// Below this size, 100,000 transactions usually outgrow the snapshot, and none is postponed.
 const LARGE_SNAPSHOT_BYTES: u64 = 16 << 20;
@@ -11,14 +15,52 @@ const LONG_ACL_ENTRIES: usize = tree::ACL_ENTRIES_MAX / 10 * 9;
 
 /// The properties of the recovered data that decide whether a difference applies.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct DataFacts {
-    pub(super) snapshot_bytes: u64,
-    pub(super) longest_acl: usize,
-    pub(super) needed_logs: usize,
+struct DataFacts {
+    snapshot_bytes: u64,
+    longest_acl: usize,
+    needed_logs: usize,
+}
+
+impl DataFacts {
+    fn of(data: &DryRun) -> DataFacts {
+        let DryRun { snapshot_bytes, longest_acl, needed_logs, .. } = *data;
+        DataFacts { snapshot_bytes, longest_acl, needed_logs }
+    }
+}
+
+/// The differences need no action by themselves, so only their number is shown by default.
+pub(super) fn list(
+    config: &ServerConfig,
+    data: &DryRun,
+    is_migration: bool,
+    shows_all: bool,
+) -> Check {
+    let mut check = Check::new("differences", "differences from Apache ZooKeeper");
+
+    let differences = find(config, DataFacts::of(data));
+    if is_migration && !differences.is_empty() {
+        check.details.extend(differences.iter().map(|line| format!("- {line}")));
+        if !shows_all {
+            let count = differences.len();
+            check.fact(format!("those that apply to this server: {count}; --all lists them"));
+        }
+    }
+    check
+}
+
+pub(super) fn list_newer_defaults(config: &ServerConfig) -> Check {
+    let mut check =
+        Check::new("newer-defaults", "defaults that differ from ZooKeeper 3.10 (C-234)");
+    check.facts.extend(config.newer_defaults.iter().map(|line| format!("- {line}")));
+    check
+}
+
+pub(super) fn check_risks(data: &DryRun) -> impl Iterator<Item = Finding> {
+    find_risks(DataFacts::of(data)).map(|it| Finding::of_message(Kind::Compatibility, &it))
 }
 
 /// Returns the differences that put this data at risk, even where Java has never run.
-pub(super) fn find_risks(data: DataFacts) -> impl Iterator<Item = String> {
+fn find_risks(data: DataFacts) -> impl Iterator<Item = String> {
     let warnings = [
         (
             data.needed_logs > storage::NEEDED_LOGS_MAX,
@@ -35,7 +77,7 @@ pub(super) fn find_risks(data: DataFacts) -> impl Iterator<Item = String> {
 }
 
 /// Returns one line for each difference that concerns an operator who migrates from Java.
-pub(super) fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
+fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
     let ensemble = config.ensemble.as_ref();
     let client_tls = config.tls.client.as_ref();
     let admin = config.http.admin.as_ref();
@@ -128,8 +170,9 @@ fn http_warnings(config: &ServerConfig) -> [(bool, &'static str); 2] {
 
 #[cfg(test)]
 mod tests {
+    use config::{CommandLine, SystemEnv};
+
     use super::*;
-    use crate::config::{CommandLine, SystemEnv};
 
     const MEMBER: &str = "initLimit=5\nsyncLimit=2\nserver.1=a:1:2\nserver.2=b:1:2\n";
     const TLS: &str = "secureClientPort=2281\nssl.keyStore.location=k\nssl.clientAuth=want\n";
