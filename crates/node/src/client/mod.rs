@@ -13,7 +13,7 @@
 //!
 //! In both:
 //! - `state`, `gate`, `backpressure`: what the two sides share without a lock.
-//! - `read`, `cost`: answering a read, and estimating a request's cost.
+//! - `read/`, `cost`: answering a read, and estimating a request's cost.
 //! - `keeper/`: ClickHouse Keeper's extensions.
 
 mod backpressure;

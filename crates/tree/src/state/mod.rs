@@ -1,5 +1,6 @@
 //! The data tree on top of the store, and the bookkeeping that changes with its nodes.
 
+pub(crate) mod node_ref;
 pub(crate) mod tree;
 
 pub(crate) mod digest;
@@ -7,6 +8,7 @@ pub(crate) mod ephemerals;
 pub(crate) mod options;
 pub(crate) mod owner;
 pub(crate) mod quota;
+mod reaping;
 mod usage;
 
 pub(crate) mod compaction;

@@ -8,21 +8,19 @@
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
-use alloc::vec::Vec;
 use core::ops::Bound;
 
 use base::{SessionId, Zxid};
-use bytes::Bytes;
-use wire::{Acl, Perms, Record, Stat, StatPersisted};
+use wire::{Acl, Perms, StatPersisted};
 
-use crate::acl::table::{AclId, AclList, AclTable};
-use crate::cursor::PathCursor;
+use crate::acl::table::{AclId, AclTable};
 use crate::state::digest::{self, NodeDigest};
+use crate::state::node_ref::NodeRef;
 use crate::state::options::Options;
 use crate::state::owner::Owner;
 use crate::state::quota::{self, LimitedPaths};
 use crate::state::usage::{SubtreeTotals, Usage};
-use crate::store::chunk::{Content, Node};
+use crate::store::chunk::Content;
 use crate::store::{NodeId, PREFETCH_MAX, PathLookup, Store, fill_from};
 
 /// The system nodes, which cannot be deleted.
@@ -343,60 +341,6 @@ impl Tree {
         Some((limits, usage))
     }
 
-    /// The container and TTL nodes that are due for deletion: childless, and unused for long
-    /// enough.
-    ///
-    /// `never_used_ms` is the lifetime of a container that never had a child; 0 means forever.
-    pub fn reap_candidates(
-        &self,
-        wall_ms: i64,
-        never_used_ms: i64,
-    ) -> impl Iterator<Item = String> {
-        let due = move |id: &&NodeId| self.is_due(**id, wall_ms, never_used_ms);
-        self.reapable.iter().filter(due).map(|id| self.store.path(*id))
-    }
-
-    /// The [`Tree::reap_candidates`] in the next slice of the container and TTL nodes.
-    pub fn next_reap_candidates(
-        &self,
-        cursor: &mut PathCursor,
-        wall_ms: i64,
-        never_used_ms: i64,
-    ) -> Vec<String> {
-        let ids = self.reapable.range(NodeId(cursor.next)..).map(|id| id.0);
-        cursor.read(ids, |id| {
-            self.is_due(NodeId(id), wall_ms, never_used_ms).then(|| self.store.path(NodeId(id)))
-        })
-    }
-
-    /// True if `reap_candidates` would return `path`.
-    #[must_use]
-    pub fn is_reap_candidate(&self, path: &str, wall_ms: i64, never_used_ms: i64) -> bool {
-        self.store.find(path).is_some_and(|id| self.is_due(id, wall_ms, never_used_ms))
-    }
-
-    fn is_due(&self, id: NodeId, wall_ms: i64, never_used_ms: i64) -> bool {
-        let node = self.store.node(id);
-        if node.links().children > 0 {
-            return false;
-        }
-
-        let stat = node.stat();
-        let idle_ms = wall_ms.saturating_sub(stat.mtime);
-        match Owner::read(stat.ephemeral_owner, self.options.types) {
-            // A container that has had no child yet may be about to get its first one.
-            Owner::Container if stat.cversion <= 0 => never_used_ms > 0 && idle_ms > never_used_ms,
-            Owner::Container => true,
-            Owner::Ttl(ttl_ms) => idle_ms > ttl_ms,
-            Owner::Persistent | Owner::Session(_) => false,
-        }
-    }
-
-    #[inline]
-    pub(crate) fn node_ref(&self, id: NodeId) -> NodeRef<'_> {
-        NodeRef { tree: self, id, node: self.store.node(id) }
-    }
-
     fn insert_empty(
         &mut self,
         parent: NodeId,
@@ -587,7 +531,7 @@ impl Tree {
     }
 
     /// The number of nodes and bytes of data in a subtree.
-    fn usage(&self, top: NodeId) -> Usage {
+    pub(super) fn usage(&self, top: NodeId) -> Usage {
         if top == NodeId::ROOT {
             return Usage { nodes: signed(self.store.len()), bytes: signed(self.data_bytes) };
         }
@@ -605,151 +549,4 @@ pub(crate) fn length(bytes: &[u8]) -> i64 {
 
 pub(crate) fn signed(length: usize) -> i64 {
     i64::try_from(length).unwrap_or(i64::MAX)
-}
-
-/// A read-only reference to a node.
-#[derive(Clone, Copy)]
-pub struct NodeRef<'t> {
-    tree: &'t Tree,
-    id: NodeId,
-    node: Node<'t>,
-}
-
-impl<'t> NodeRef<'t> {
-    /// The node's data, or `None` if it is null.
-    #[must_use]
-    pub fn data(&self) -> Option<&'t [u8]> {
-        self.node.data()
-    }
-
-    /// A reference to the data of a large node, which keeps that data after a write.
-    #[must_use]
-    pub fn shared_data(&self) -> Option<Bytes> {
-        let large = self.tree.store.large_of(self.id)?;
-        let start = large.len() - self.data()?.len();
-        Some(Bytes::from_owner(large.clone()).slice(start..))
-    }
-
-    /// The node's ACL. Open to all if none was stored.
-    #[must_use]
-    pub fn acl(&self) -> &'t AclList {
-        self.tree.acls.list(self.node.acl())
-    }
-
-    /// The node's stat as clients see it.
-    #[must_use]
-    pub fn stat(&self) -> Stat {
-        self.show(&self.node.stat())
-    }
-
-    /// Like [`NodeRef::stat`], for a caller that has the stored stat already.
-    #[inline]
-    pub(crate) fn show(&self, stat: &StatPersisted) -> Stat {
-        let node = self.node;
-        let owner = Owner::read(stat.ephemeral_owner, self.tree.options.types);
-        let length = i32::try_from(node.data_len()).unwrap_or(i32::MAX);
-        let children = i32::try_from(node.links().children).unwrap_or(i32::MAX);
-        stat.shown(owner.client_visible(), length, children)
-    }
-
-    /// The node's stat as it is stored.
-    #[must_use]
-    pub fn stat_persisted(&self) -> StatPersisted {
-        self.node.stat()
-    }
-
-    /// The number of children.
-    #[must_use]
-    pub fn child_count(&self) -> i32 {
-        i32::try_from(self.node.links().children).unwrap_or(i32::MAX)
-    }
-
-    /// The names of the children, in no order.
-    pub fn children(&self) -> impl Iterator<Item = &'t str> + use<'t> {
-        self.child_nodes().map(|child| child.name())
-    }
-
-    /// The children, in no order.
-    pub fn child_nodes(&self) -> impl Iterator<Item = NodeRef<'t>> + use<'t> {
-        let tree = self.tree;
-        tree.store.child_ids(self.id).map(|id| tree.node_ref(id))
-    }
-
-    /// The last component of the node's path.
-    #[must_use]
-    pub fn name(&self) -> &'t str {
-        self.node.name()
-    }
-
-    /// The number of bytes that [`NodeRef::write_children`] appends.
-    #[must_use]
-    pub fn children_bytes(&self) -> usize {
-        let store = &self.tree.store;
-        let names = store.child_names(self.id).map(|name| size_of::<i32>() + name.len());
-        let names_bytes: usize = match store.child_lists.find(self.id) {
-            Some(pieces) => pieces.map(<[u8]>::len).sum(),
-            None => names.sum(),
-        };
-        size_of::<i32>() + names_bytes
-    }
-
-    /// Appends the names of the children in wire format. Returns the total length of the names in
-    /// bytes.
-    ///
-    /// Returns `None`, with a part of the list in `out`, if the list exceeds `bytes_max`. A long
-    /// list is cached, if all cached lists then take at most `cache_bytes_max`.
-    pub fn write_children(
-        &self,
-        out: &mut Vec<u8>,
-        bytes_max: usize,
-        cache_bytes_max: usize,
-    ) -> Option<usize> {
-        const LENGTH_BYTES: usize = size_of::<i32>();
-        let store = &self.tree.store;
-        let begin = out.len();
-        let count = self.node.links().children as usize;
-        self.child_count().write(out);
-
-        if let Some(pieces) = store.child_lists.find(self.id) {
-            let bytes = pieces.clone().map(<[u8]>::len).sum::<usize>();
-            if LENGTH_BYTES + bytes > bytes_max {
-                return None;
-            }
-
-            // Without spare room, the stat after the list would move all of it.
-            out.reserve(bytes + size_of::<Stat>());
-            pieces.for_each(|names| out.extend_from_slice(names));
-        } else {
-            // There may be millions of names, so write each as a buffer, without UTF-8 validation.
-            store.child_names(self.id).try_for_each(|name| {
-                Some(name).write(out);
-                (out.len() - begin <= bytes_max).then_some(())
-            })?;
-
-            let names = &out[begin + LENGTH_BYTES..];
-            let ids = store.child_ids(self.id);
-            store.child_lists.insert(self.id, names, count, ids, cache_bytes_max);
-        }
-
-        Some(out.len() - begin - LENGTH_BYTES * (1 + count))
-    }
-
-    /// The number of descendants.
-    #[must_use]
-    pub fn descendant_count(&self) -> usize {
-        usize::try_from(self.tree.usage(self.id).nodes - 1).unwrap_or(usize::MAX)
-    }
-
-    pub(crate) fn id(&self) -> NodeId {
-        self.id
-    }
-
-    pub(crate) fn parent(&self) -> NodeId {
-        self.node.links().parent
-    }
-
-    /// The node's contribution to the digest, or 0 if it is excluded.
-    pub(crate) fn crc(&self) -> u32 {
-        self.node.crc()
-    }
 }

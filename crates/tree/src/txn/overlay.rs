@@ -19,8 +19,9 @@ use wire::{Acl, ErrorCode, Perms, StatPersisted};
 use crate::acl::permission::is_open;
 use crate::acl::table::AclList;
 use crate::state::digest;
+use crate::state::node_ref::NodeRef;
 use crate::state::owner::Owner;
-use crate::state::tree::{NodeRef, Tree, length};
+use crate::state::tree::{Tree, length};
 use crate::store::NodeId;
 use crate::txn::hints::{Hint, Hints};
 

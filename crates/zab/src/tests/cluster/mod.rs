@@ -1,5 +1,7 @@
 //! A simulated ensemble as a value, with its possible actions and their results. It records all
-//! committed transactions, and checks that no server contradicts them.
+//! committed transactions, and `checks` asserts that no server contradicts them.
+
+mod checks;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -7,6 +9,7 @@ use std::vec::Vec;
 
 use base::{Epoch, ServerId, Zxid};
 
+use self::checks::assert_no_protocol_violation;
 use super::fingerprint::Fingerprinted;
 use super::gray_faults::{GrayFault, GrayState};
 use crate::*;
@@ -90,38 +93,6 @@ impl Server {
         self.written.push((at.zxid, RESTORED));
         self.state = self.written.clone();
         self.disk_ops.push_back(DiskOp::Stage(at, self.written.clone()));
-    }
-
-    /// Asserts that an acceptance of an epoch counts for at most one leader.
-    fn check_acceptance(&mut self, me: ServerId, to: ServerId, packet: &Packet<u32>) {
-        let leader = match packet {
-            Packet::AckEpoch { current: Some(_), .. } => to,
-            // An observer master sends LEADERINFO too.
-            Packet::LeaderInfo(..) if self.link.is_none() => me,
-            _ => return,
-        };
-        let epoch = self.epochs.accepted;
-        let earlier = self.counted.replace((epoch, leader)).filter(|it| it.0 == epoch);
-        assert!(earlier.is_none_or(|it| it.1 == leader), "{me:?} accepts {epoch} for two leaders");
-    }
-
-    /// Asserts that the packet claims nothing that is not durable.
-    fn check(&self, packet: &Packet<u32>) {
-        match packet {
-            Packet::Ack(zxid) if zxid.counter() == 0 => {
-                assert!(self.epochs.current >= zxid.epoch(), "{packet:?}: {self:?}");
-            }
-            Packet::Ack(zxid) => {
-                assert!(self.log.iter().any(|(logged, _)| logged == zxid), "{packet:?}: {self:?}");
-            }
-            Packet::AckEpoch { current: Some(current), .. } => {
-                assert!(self.epochs.accepted > *current, "{packet:?}: {self:?}");
-            }
-            Packet::LeaderInfo(epoch, _) => {
-                assert!(self.epochs.accepted >= *epoch, "{packet:?}: {self:?}");
-            }
-            _ => {}
-        }
     }
 }
 
@@ -516,47 +487,6 @@ impl Cluster {
         }
     }
 
-    /// True if the server leads, although a later epoch is established.
-    fn is_deposed(&self, id: ServerId) -> bool {
-        let epoch = self.servers[&id].peer.as_ref().and_then(Peer::leading_epoch);
-        epoch.is_some() && epoch < self.leaders.keys().last().copied()
-    }
-
-    fn record_ping(&mut self, id: ServerId, packet: &Packet<u32>) {
-        if let Packet::Ping(ping_seq) = packet
-            && !self.is_deposed(id)
-        {
-            self.servers.get_mut(&id).unwrap().timely_ping = *ping_seq;
-        }
-    }
-
-    /// Asserts what leases and `sync` rest on: no later epoch was established before a confirmed
-    /// ping was sent.
-    fn check_confirmation(&self, id: ServerId, ping_seq: PingSeq) {
-        let is_late = self.is_deposed(id) && ping_seq > self.servers[&id].timely_ping;
-        let has_two_histories = self.was_restored || self.has_oracle;
-        assert!(!is_late || has_two_histories, "a deposed leader is confirmed: {id:?}");
-    }
-
-    /// Asserts what a `sync` without a ping rests on. A learner may forward one in any state, and it
-    /// may arrive at any later time.
-    fn check_forwarded_syncs(&mut self) {
-        let late_link = |(learner, server): (&ServerId, &Fingerprinted<Server>)| {
-            let leader = server.peer.as_ref()?.followed_leader()?;
-            self.is_deposed(leader).then_some((*learner, leader))
-        };
-        let late_links: Vec<_> = self.servers.iter().filter_map(late_link).collect();
-        for (learner, leader) in late_links {
-            self.servers.get_mut(&leader).unwrap().late_learners.insert(learner);
-        }
-
-        for (id, server) in self.servers.iter().filter(|_| !self.was_restored) {
-            let Some(peer) = &server.peer else { continue };
-            let confirming = server.late_learners.iter().find(|it| peer.is_confirmed_by(**it));
-            assert_eq!(confirming, None, "a late sync confirms a deposed leader: {id:?}");
-        }
-    }
-
     fn end_role(&mut self, id: ServerId, cause: Option<ElectionCause>) {
         assert_no_protocol_violation(id, cause);
         let server = &mut **self.servers.get_mut(&id).unwrap();
@@ -602,42 +532,13 @@ impl Cluster {
         }
     }
 
-    /// Applies a commit, and asserts that it agrees with every transaction committed elsewhere.
     fn commit(&mut self, id: ServerId, upto: Zxid) {
         let server = &mut **self.servers.get_mut(&id).unwrap();
         server.peer.as_mut().unwrap().record_applied(upto, |_| 1);
         let rest = server.written.iter().skip(server.state.len());
         let applied: Log = rest.take_while(|(zxid, _)| *zxid <= upto).copied().collect();
         server.state.extend(applied);
-        let committed = server.state.iter().take_while(|(zxid, _)| *zxid <= upto);
-        let committed: Log = committed.copied().collect();
-        let last = committed.last().map_or(Zxid::ZERO, |(zxid, _)| *zxid);
-        assert_eq!(last, upto, "{id:?} commits a transaction that is not in its log");
-        let both = committed.len().min(self.committed.len());
-        assert_eq!(committed[..both], self.committed[..both], "{id:?} commits up to {upto}");
-        if committed.len() > self.committed.len() {
-            self.committed = committed;
-        }
-    }
-
-    /// Asserts that an epoch has one leader, which has all transactions committed before, and that
-    /// no established epoch is reported as skipped.
-    fn established(&mut self, id: ServerId, epoch: Epoch) {
-        let server = &self.servers[&id];
-        let peer = server.peer.as_ref().unwrap();
-        // Under an oracle, quorums need not intersect, and fast failover is off.
-        if let Some(preceding) = peer.failover_timeout_ms().and(peer.preceding_epoch()) {
-            let missed = self.leaders.keys().find(|it| preceding < **it && **it < epoch);
-            assert_eq!(missed, None, "{id:?} takes an established epoch for a skipped one");
-        }
-        if peer.leading_epoch() == Some(epoch) {
-            let leader = *self.leaders.entry(epoch).or_insert(id);
-            assert_eq!(leader, id, "epoch {epoch} has two leaders");
-            assert!(
-                server.written.starts_with(&self.committed) || self.is_deposed(id),
-                "{id:?} leads without all committed transactions"
-            );
-        }
+        self.check_commit(id, upto);
     }
 
     // --- in-flight events
@@ -755,15 +656,5 @@ impl Cluster {
             self.proposed += u32::from(peer.propose(now_ms, self.proposed).is_some());
             self.drain_effects(id);
         }
-    }
-}
-
-fn assert_no_protocol_violation(id: ServerId, cause: Option<ElectionCause>) {
-    for fault in [LeaderLostReason::ProtocolViolation, LeaderLostReason::Gap] {
-        assert_ne!(
-            cause,
-            Some(ElectionCause::LeaderLost(fault)),
-            "{id:?} received an invalid packet"
-        );
     }
 }

@@ -1,18 +1,21 @@
 //! Read requests, which are answered from the local replica.
 
+mod multi;
+mod watches;
+
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::Range;
 
-use base::{SessionId, Zxid, mutant};
+use base::{SessionId, mutant};
 use tree::{AclCache, ConnId, NodeRef, Rules, Tree, Watches, mask_digests, permits};
 use wire::{
-    AddWatchMode, CheckWatchesRequest, ClientInfo, DataResponse, ErrorCode, EventType, Id, Limits,
-    MultiHeader, MultiReadPart, MultiResult, OpCode, Perms, ReadRequest, Record, ReplyHeader,
-    SetWatchesRequest, Text, WatchRequest, WatcherEvent, WriteRequest, write_reply,
+    ClientInfo, DataResponse, ErrorCode, Id, Limits, MultiReadPart, MultiResult, OpCode, Perms,
+    ReadRequest, Record, ReplyHeader, Text, WatchRequest, WriteRequest, write_reply,
 };
 
+use self::multi::{MULTI_READ_BYTES_MAX, PART_HEADER_BYTES, multi_read};
+use self::watches::{check_watches, remove_watches, set_watches};
 use super::keeper;
 use super::large_list::LargestList;
 use super::reply_tail::{ReplyTail, STAT_BYTES};
@@ -23,19 +26,6 @@ use crate::settings::Settings;
 /// The maximum reply size in bytes: it fits a frame's length field, with room for the header. It
 /// exceeds every client's limit; only a list of tens of millions of children comes near it.
 const REPLY_BYTES_MAX: usize = 1 << 30;
-
-/// The maximum size of a multiRead reply, in bytes. A small request can name a large node thousands
-/// of times; clients accept 1 MiB by default (C-026).
-const MULTI_READ_BYTES_MAX: usize = 64 << 20;
-
-/// A longer multiRead reply is measured before it is written, so that a refusal costs little.
-const MULTI_READ_UNMEASURED_BYTES: usize = 4 << 20;
-
-/// A multiRead walks a list of this many children only once, however often it names it.
-const REUSED_CHILDREN_MIN: i32 = 16;
-
-/// The size of the header before each result of a multiRead.
-const PART_HEADER_BYTES: usize = 9;
 
 /// The error for a reply that exceeds its limit (C-026).
 pub(super) const TOO_LONG: ErrorCode = ErrorCode::MarshallingError;
@@ -528,187 +518,10 @@ fn ephemerals(
     Ok(())
 }
 
-fn multi_read(
-    tree: &Tree,
-    context: &ReadContext<'_>,
-    parts: &[MultiReadPart<'_>],
-    out: &mut Vec<u8>,
-) -> Result<(), ErrorCode> {
-    let bytes_max =
-        if context.is_reserved { MULTI_READ_BYTES_MAX } else { MULTI_READ_UNMEASURED_BYTES };
-    let end = out.len() + bytes_max.min(context.list_bytes());
-
-    let acl_cache = AclCache::default();
-    let context = context.with_acl_cache(&acl_cache);
-    check_multi_read(tree, &context, parts)?;
-
-    let mut lists = BTreeMap::new();
-    let mut largest = LargestList::default();
-    for part in parts {
-        let start = out.len();
-        write_part(tree, &context, part, &mut lists, end - start, out)?;
-        if out.len() > end {
-            return Err(TOO_LONG);
-        }
-        if let MultiReadPart::GetChildren(args) = part {
-            largest.record(&args.path, out.len() - start - PART_HEADER_BYTES);
-        }
-    }
-
-    MultiResult::write_end(out);
-    context.report_list(largest);
-    Ok(())
-}
-
-/// Applies the configured limits of a multiRead. As in Java, only data and names count as its size.
-fn check_multi_read(
-    tree: &Tree,
-    context: &ReadContext<'_>,
-    parts: &[MultiReadPart<'_>],
-) -> Result<(), ErrorCode> {
-    if context.rules.multi_read_ops_max.is_some_and(|max| parts.len() > max as usize) {
-        return Err(ErrorCode::BadArguments);
-    }
-
-    let Some(mut free_bytes) = context.rules.multi_read_bytes_max else { return Ok(()) };
-    let mut lists = BTreeMap::new();
-    for part in parts {
-        let (MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) = part;
-        let bytes = readable(tree, context, &args.path).map_or(0, |node| match part {
-            MultiReadPart::GetData(_) => node.data().map_or(0, <[u8]>::len),
-            MultiReadPart::GetChildren(_) => *lists.entry(&args.path).or_insert_with(|| {
-                node.children().map(|name| size_of::<i32>() + name.encode_utf16().count()).sum()
-            }),
-        });
-        free_bytes = free_bytes.checked_sub(bytes as u64).ok_or(ErrorCode::BadArguments)?;
-    }
-    Ok(())
-}
-
-/// Appends one result of a multiRead. A list of children may take `free_bytes`. `lists` has the
-/// places of the earlier lists in `out`, by path.
-fn write_part<'p>(
-    tree: &Tree,
-    context: &ReadContext<'_>,
-    part: &'p MultiReadPart<'_>,
-    lists: &mut BTreeMap<&'p str, Range<usize>>,
-    free_bytes: usize,
-    out: &mut Vec<u8>,
-) -> Result<(), ErrorCode> {
-    let (MultiReadPart::GetChildren(args) | MultiReadPart::GetData(args)) = part;
-    match (readable(tree, context, &args.path), part) {
-        (Err(code), _) => MultiResult::Error(code.code()).write(out),
-        (Ok(node), MultiReadPart::GetData(_)) => {
-            MultiResult::Data(node.data(), node.stat()).write(out)
-        }
-        (Ok(node), MultiReadPart::GetChildren(_)) => {
-            MultiHeader { op: OpCode::GetChildren.code(), done: false, err: 0 }.write(out);
-            if let Some(list) = lists.get(&*args.path).cloned() {
-                if list.len() > free_bytes {
-                    return Err(TOO_LONG);
-                }
-                out.extend_from_within(list);
-                return Ok(());
-            }
-
-            let start = out.len();
-            context.write_children(node, free_bytes, out)?;
-            if node.child_count() >= REUSED_CHILDREN_MIN {
-                lists.insert(&args.path, start..out.len());
-            }
-        }
-    }
-    Ok(())
-}
-
-fn check_watches(
-    replica: &Replica,
-    context: &ReadContext<'_>,
-    args: &CheckWatchesRequest<'_>,
-) -> Result<(), ErrorCode> {
-    let found = replica
-        .watches
-        .with(|watches| watches.contains(&replica.tree, context.conn.id, &args.path, args.kind));
-    found.then_some(()).ok_or(ErrorCode::NoWatcher)
-}
-
-fn remove_watches(
-    replica: &Replica,
-    context: &ReadContext<'_>,
-    args: &CheckWatchesRequest<'_>,
-) -> Result<(), ErrorCode> {
-    let found = replica
-        .watches
-        .with(|watches| watches.remove(&replica.tree, context.conn.id, &args.path, args.kind));
-    found.then_some(()).ok_or(ErrorCode::NoWatcher)
-}
-
 fn who_am_i(context: &ReadContext<'_>, out: &mut Vec<u8>) {
     let to_info = |id: &Id<'static>| ClientInfo {
         auth_scheme: Text::Owned(id.scheme().into()),
         user: Text::Owned(context.rules.schemes.user_name(id)),
     };
     context.identities.iter().map(to_info).collect::<Vec<ClientInfo<'_>>>().write(out);
-}
-
-/// Restores watches after a reconnect. A missed change triggers its watch at once, with zxid -1;
-/// otherwise the watch is set. The event is dropped if the client may not read the node. A deleted
-/// node has no ACL, and `exists` tells any client that it is gone.
-fn set_watches(
-    replica: &Replica,
-    context: &ReadContext<'_>,
-    set: &SetWatchesRequest<'_>,
-    out: &mut Vec<u8>,
-) {
-    let tree = &replica.tree;
-    let conn = context.conn.id;
-    let acl_cache = AclCache::default();
-    let context = context.with_acl_cache(&acl_cache);
-    let mut notify = |event: EventType, path: &str| {
-        if tree.node(path).is_none_or(|node| context.check_acl(Perms::READ, node).is_ok()) {
-            WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
-        }
-    };
-
-    // The lock is taken for each path, so that other readers can set watches meanwhile.
-    let watches = &replica.watches;
-    let seen = set.relative_zxid;
-    for path in &set.data {
-        mutant!(
-            MissedDeletionNotReported,
-            if tree.node(path).is_none() {
-                continue;
-            }
-        );
-        match tree.node(path) {
-            None => notify(EventType::NodeDeleted, path),
-            Some(node) if node.stat().mzxid > seen => notify(EventType::NodeDataChanged, path),
-            node => watches.with(|it| it.watch_data(node, conn, path)),
-        }
-    }
-
-    for path in &set.exist {
-        match tree.node(path) {
-            Some(_) => notify(EventType::NodeCreated, path),
-            None => watches.with(|it| it.watch_data(None, conn, path)),
-        }
-    }
-
-    mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
-    for path in &set.child {
-        match tree.node(path) {
-            None => notify(EventType::NodeDeleted, path),
-            Some(node) if node.stat().pzxid > seen => {
-                notify(EventType::NodeChildrenChanged, path);
-            }
-            node => watches.with(|it| it.watch_children(node, conn, path)),
-        }
-    }
-
-    for path in &set.persistent {
-        watches.with(|it| it.watch_persistent(tree, conn, path, AddWatchMode::Persistent));
-    }
-    for path in &set.persistent_recursive {
-        watches.with(|it| it.watch_persistent(tree, conn, path, AddWatchMode::PersistentRecursive));
-    }
 }
