@@ -248,7 +248,7 @@ fn passwords_reach_private_files_unchanged() {
         "Server {{ {module} user_a=first user_b={PASSWORD:?}; }};
          Client {{ {module} username=b password={PASSWORD:?}; }};"
     );
-    let parse = |text: &str| sasl::Jaas::parse(text, &|_| None).unwrap();
+    let parse = |text: &str| sasl::Jaas::parse(text.as_bytes(), &|_| None).unwrap();
     assert_eq!(parse(&root.read(&format!("{conf}/zoo_jaas.conf"))), parse(&expected));
     for file in fs::read_dir(root.path(conf)).unwrap() {
         assert_eq!(file.unwrap().metadata().unwrap().permissions().mode() & 0o077, 0);

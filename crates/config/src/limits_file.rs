@@ -80,8 +80,7 @@ pub fn edit(bytes: &[u8], name: &str, words: Option<&[String]>) -> Result<String
     let mut is_found = false;
     for line in old.replace("\r\n", "\n").split_terminator(['\n', '\r']) {
         // The line may be invalid, and is then replaced or removed all the same.
-        let first =
-            line.split_whitespace().next().map(|it| it.trim_matches(['"', '\'', '\u{feff}']));
+        let first = line.split_whitespace().next().map(|it| it.trim_matches(['"', '\'']));
         if first == Some(name) {
             is_found = true;
             new.extend(rule.take());
@@ -168,8 +167,8 @@ pub fn describe_selection(rule: &LimitRule) -> String {
 }
 
 fn parse_line(line: &str) -> Result<Option<LimitRule>, String> {
-    // Joined files keep their byte order marks, and text from a web page has no-break spaces.
-    let line = line.trim_start_matches('\u{feff}').replace('\u{a0}', " ");
+    // Text from a web page has no-break spaces.
+    let line = line.replace('\u{a0}', " ");
     let words =
         shlex::split(line.trim()).ok_or("a quote is not closed, or the line ends with \\")?;
     let Some((name, words)) = words.split_first() else { return Ok(None) };
@@ -424,7 +423,7 @@ mod tests {
             format_rule(&rule).into_bytes(),
             format!("\u{feff}{}", text.replace('\n', "\r\n")).into_bytes(),
             text.replace('\n', "\r").replace(" path", "\tpath").into_bytes(),
-            text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
         ] {
             assert_eq!(parse(&bytes), Ok(vec![rule.clone()]));
         }

@@ -4,7 +4,7 @@
 //! - `properties`, `number`, `server_line`: Java's properties and numbers, and `server.N` lines.
 //! - `srvr`, `member_report`, `usage`: the mode of a running server, and what Rookeeper adds.
 //! - `finding`: what a check has found, with its id and its remedy.
-//! - `text`: the encodings in which editors save files.
+//! - `text`: turns the bytes of a file into text.
 //! - `escape`, `secrets`: make text safe to show, without control characters or passwords.
 //! - `protection`: recognizes the keys that must not be ignored quietly.
 

@@ -1,58 +1,116 @@
-//! Decoding of text files as editors and Windows save them.
+//! Decoding of text files. A file is in UTF-8, unless a byte order mark says that it is in UTF-16.
+//!
+//! No result has a mark at the start of a line, where joining two files leaves one.
 
 use alloc::{borrow::ToOwned, format, string::String, vec::Vec};
 
-/// True if the bytes start like UTF-16: with its byte order mark, or with an ASCII character in it.
+use encoding_rs::{Encoding, UTF_8};
+
+/// True if the bytes start with the byte order mark of UTF-16.
 #[must_use]
 pub fn is_utf16(bytes: &[u8]) -> bool {
-    matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [1..0x80, 0, ..] | [0, 1..0x80, ..])
+    Encoding::for_bom(bytes).is_some_and(|(encoding, _)| encoding != UTF_8)
 }
 
-/// Decodes UTF-8 or UTF-16. Removes a leading byte order mark and a trailing Ctrl-Z.
+/// The bytes after the byte order mark, if there is one.
+#[must_use]
+pub fn after_mark(bytes: &[u8]) -> &[u8] {
+    &bytes[Encoding::for_bom(bytes).map_or(0, |(_, length)| length)..]
+}
+
+/// Decodes a file whose every character counts.
 ///
 /// # Errors
-/// Names the first line that is in neither encoding.
+/// Names the first line that is not text in the file's encoding.
 pub fn decode_text(bytes: &[u8]) -> Result<String, String> {
-    let text = if is_utf16(bytes) {
-        decode_utf16(bytes).ok_or("the text is not valid UTF-16; save the file as UTF-8")?
-    } else {
-        decode_utf8(bytes)?
-    };
-    Ok(text.trim_start_matches('\u{feff}').trim_end_matches('\x1a').to_owned())
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+    check_no_nul(&text, 1)?;
+
+    if is_malformed {
+        let before = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+        let line = before.split('\n').count();
+        return Err(format!(
+            "line {line} is not valid {}; save the file as UTF-8",
+            encoding.name()
+        ));
+    }
+
+    check_no_ctrl_z(&text)?;
+    Ok(without_marks(&text))
 }
 
-fn decode_utf8(bytes: &[u8]) -> Result<String, String> {
-    core::str::from_utf8(bytes).map(str::to_owned).map_err(|error| {
-        let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
-        format!("line {line} is not valid UTF-8; save the file as UTF-8")
-    })
+/// Checks line `number` of a stream that is read line by line, and removes its mark.
+///
+/// # Errors
+/// Fails where [`decode_text`] would for the whole stream.
+pub fn check_line(line: &str, number: usize) -> Result<String, String> {
+    check_no_nul(line, number)?;
+    check_no_ctrl_z(line)?;
+    Ok(without_marks(line))
 }
 
-/// Decodes UTF-8, or UTF-16 with a byte order mark. Removes the mark, and replaces invalid text.
+/// Decodes a file whose comments may be in any charset, and replaces invalid text.
+///
+/// # Errors
+/// Fails for a binary file, and for UTF-16 without a mark.
+pub fn decode_leniently(bytes: &[u8]) -> Result<String, String> {
+    let text = decode_lossy(bytes);
+    check_no_nul(&text, 1)?;
+    Ok(text)
+}
+
+/// Decodes bytes that are only searched, and replaces invalid text.
 #[must_use]
 pub fn decode_lossy(bytes: &[u8]) -> String {
-    match bytes {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => String::from_utf16_lossy(&utf16_units(bytes)[1..]),
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8_lossy(rest).into_owned(),
+    without_marks(&UTF_8.decode(bytes).0)
+}
+
+/// Decodes a properties file. Like Java's resource bundles, one that is not Unicode is ISO-8859-1.
+///
+/// # Errors
+/// Fails for a binary file, and for UTF-16 without a mark.
+pub fn decode_properties(bytes: &[u8]) -> Result<String, String> {
+    if is_utf16(bytes) {
+        return decode_text(bytes);
+    }
+
+    let text = decode_leniently(bytes)?;
+    Ok(if str::from_utf8(bytes).is_ok() { text } else { decode_latin1(after_mark(bytes)) })
+}
+
+fn without_marks(text: &str) -> String {
+    text.trim_start_matches('\u{feff}').replace("\n\u{feff}", "\n")
+}
+
+/// Every ASCII character of UTF-16 has a zero byte, which is valid UTF-8 too.
+fn check_no_nul(text: &str, first_line: usize) -> Result<(), String> {
+    let Some((before, _)) = text.split_once('\0') else { return Ok(()) };
+    Err(format!(
+        "line {} has a NUL character, so it is binary, or UTF-16 without a byte order mark; \
+         save the file as UTF-8",
+        first_line + before.matches('\n').count()
+    ))
+}
+
+/// The invisible character would become a part of the last value.
+fn check_no_ctrl_z(text: &str) -> Result<(), String> {
+    match text.ends_with('\x1a') {
+        true => Err("the file ends with Ctrl-Z, as in DOS; delete that character".to_owned()),
+        false => Ok(()),
     }
 }
 
-/// Decodes bytes that [`is_utf16`] accepts, including the mark. Returns `None` if they are damaged.
+/// True for the spaces of web pages and input methods, which no format treats as white space.
 #[must_use]
-pub fn decode_utf16(bytes: &[u8]) -> Option<String> {
-    String::from_utf16(&utf16_units(bytes)).ok().filter(|_| bytes.len().is_multiple_of(2))
-}
-
-fn utf16_units(bytes: &[u8]) -> Vec<u16> {
-    let is_big_endian = matches!(bytes, [0xfe | 0, ..]);
-    let unit = if is_big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
-    bytes.as_chunks().0.iter().copied().map(unit).collect()
+pub fn is_odd_space(character: char) -> bool {
+    character.is_whitespace() && !character.is_ascii()
+        || matches!(character, '\u{200b}' | '\u{2060}' | '\u{feff}')
 }
 
 /// Decodes ISO-8859-1.
 #[must_use]
 pub fn decode_latin1(bytes: &[u8]) -> String {
-    bytes.iter().copied().map(char::from).collect()
+    encoding_rs::mem::decode_latin1(bytes).into_owned()
 }
 
 /// Reverses [`decode_latin1`]. Other characters become `?`, as in Java.
@@ -65,13 +123,20 @@ pub fn encode_latin1(text: &str) -> Vec<u8> {
 mod tests {
     use super::*;
 
+    type Decoder = fn(&[u8]) -> Result<String, String>;
+    const DECODERS: [Decoder; 3] = [decode_text, decode_leniently, decode_properties];
+
+    fn utf16(text: &str) -> [Vec<u8>; 2] {
+        [u16::to_le_bytes, u16::to_be_bytes].map(|it| text.encode_utf16().flat_map(it).collect())
+    }
+
     #[test]
     fn every_encoding_gives_the_same_text() {
-        for text in ["a=你🦀\n", "\u{feff}a=你🦀\n", "a=你🦀\n\x1a"] {
-            let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-            let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-            for bytes in [text.as_bytes(), &little, &big] {
-                assert_eq!(decode_text(bytes).as_deref(), Ok("a=你🦀\n"), "{bytes:?}");
+        let (clean, joined) = ("a=你🦀\nb\n", "\u{feff}a=你🦀\n\u{feff}b\n");
+        let [little, big] = utf16(joined);
+        for bytes in [clean.as_bytes(), joined.as_bytes(), &little, &big] {
+            for decode in DECODERS {
+                assert_eq!(decode(bytes).as_deref(), Ok(clean), "{bytes:?}");
             }
         }
     }
@@ -80,5 +145,25 @@ mod tests {
     fn another_encoding_is_refused_with_its_line() {
         assert!(decode_text(b"a\ncaf\xe9").unwrap_err().starts_with("line 2 is not valid UTF-8"));
         assert!(decode_text(b"\xff\xfea").unwrap_err().contains("UTF-16"));
+        assert!(decode_text(b"a=1\x1a").unwrap_err().contains("Ctrl-Z"));
+    }
+
+    #[test]
+    fn utf16_without_a_mark_is_refused() {
+        // PowerShell's `>>` appends UTF-16 to a file in any encoding.
+        let appended = b"a=1\nb\0=\x002\0".to_vec();
+        for bytes in [utf16("a=1"), utf16("é=你")].concat().iter().chain([&appended]) {
+            for decode in DECODERS {
+                let error = decode(bytes).unwrap_err();
+                assert!(error.contains("UTF-16 without a byte order mark"), "{error}");
+            }
+        }
+    }
+
+    #[test]
+    fn properties_that_are_not_unicode_are_latin1() {
+        for bytes in [&b"a=caf\xe9"[..], b"\xef\xbb\xbfa=caf\xe9"] {
+            assert_eq!(decode_properties(bytes).as_deref(), Ok("a=café"));
+        }
     }
 }

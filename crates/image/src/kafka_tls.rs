@@ -1,7 +1,7 @@
 //! Translates the file of `zookeeper-shell -zk-tls-config-file`, which has a Kafka broker's keys.
 
 use formats::properties::Properties;
-use formats::text::decode_text;
+use formats::text::decode_properties;
 
 use crate::Result;
 
@@ -30,10 +30,7 @@ pub(crate) enum Setting {
 
 /// The file may be a broker's whole configuration, so keys about other things are skipped.
 pub(crate) fn translate(bytes: &[u8]) -> Result<Vec<Setting>> {
-    let file = match decode_text(bytes) {
-        Ok(text) => Properties::parse_unicode(&text),
-        Err(_) => Properties::parse(bytes),
-    };
+    let file = Properties::parse_unicode(&decode_properties(bytes)?);
     let file = file.map_err(|error| format!("line {} has an invalid \\u escape", error.line))?;
     Ok(file.entries().iter().filter_map(|it| translate_entry(&it.key, it.value.trim())).collect())
 }

@@ -15,7 +15,7 @@ use crate::{Jaas, Service};
 
 /// Parses the input as a JAAS file.
 pub fn jaas(bytes: &[u8]) {
-    let _ = Jaas::parse(&String::from_utf8_lossy(bytes), &|name| (name == "set").then(String::new));
+    let _ = Jaas::parse(bytes, &|name| (name == "set").then(String::new));
 }
 
 /// Takes the input as each of the three DIGEST-MD5 messages.

@@ -8,6 +8,8 @@ use std::iter::Peekable;
 use std::path::Path;
 use std::str::Chars;
 
+use formats::text::decode_leniently;
+
 use crate::properties::{is_predefined, platform_property};
 use crate::{Error, Mechanism, Properties, Result, bail, read_file};
 
@@ -65,14 +67,14 @@ impl Jaas {
     /// Reads a file. `properties` supplies the values of `${name}`.
     pub fn load(path: &Path, properties: Properties<'_>) -> Result<Self> {
         let bytes = read_file(path)?;
-        Self::parse(&String::from_utf8_lossy(&bytes), properties)
+        Self::parse(&bytes, properties)
             .map_err(|error| error.context(format_args!("JAAS file {}", path.display())))
     }
 
-    /// Parses the text of a file. `properties` supplies the values of `${name}`.
-    pub fn parse(text: &str, properties: Properties<'_>) -> Result<Self> {
+    /// Parses the content of a file. `properties` supplies the values of `${name}`.
+    pub fn parse(bytes: &[u8], properties: Properties<'_>) -> Result<Self> {
         // Java makes a byte order mark part of the first section's name, which turns SASL off.
-        let text = text.trim_start_matches('\u{feff}');
+        let text = decode_leniently(bytes).map_err(Error::new)?;
         let mut parser =
             Parser { chars: text.chars().peekable(), line: 1, properties, missing_property: None };
         parser.file().map_err(|error| error.context(format_args!("line {}", parser.line)))
@@ -81,6 +83,16 @@ impl Jaas {
     /// Returns the section with this exact name. An empty section counts as absent.
     pub fn section(&self, name: &str) -> Option<&Section> {
         self.sections.get(name).filter(|section| !section.modules.is_empty())
+    }
+
+    /// Says why [`Self::section`] has not found `name`.
+    pub fn describe_missing(&self, name: &str) -> String {
+        let cause = match self.sections.get(name) {
+            Some(_) => " with a login module",
+            None if self.sections.is_empty() => " (it is empty, or has only comments)",
+            None => "",
+        };
+        format!("the JAAS file has no section {name}{cause}")
     }
 }
 
@@ -310,7 +322,7 @@ mod tests {
     use super::*;
 
     fn parse(text: &str) -> Result<Jaas> {
-        Jaas::parse(text, &|name| (name == "home").then(|| "/srv".into()))
+        Jaas::parse(text.as_bytes(), &|name| (name == "home").then(|| "/srv".into()))
     }
 
     #[test]
@@ -336,6 +348,16 @@ mod tests {
     #[test]
     fn a_byte_order_mark_does_not_hide_the_first_section() {
         assert!(parse("\u{feff}S { B required; };\r\n").unwrap().section("S").is_some());
+    }
+
+    #[test]
+    fn utf16_is_read_only_with_a_byte_order_mark() {
+        let text = "// accounts\r\nS { B required k=\"é\"; };\r\n";
+        let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+        assert_eq!(Jaas::parse(&[b"\xff\xfe", &wide[..]].concat(), &|_| None), parse(text));
+
+        let error = Jaas::parse(&wide, &|_| None).unwrap_err().to_string();
+        assert!(error.contains("UTF-16 without a byte order mark"), "{error}");
     }
 
     #[test]

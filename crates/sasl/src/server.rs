@@ -257,7 +257,7 @@ mod tests {
     fn authenticate(service: Service, user: &str, password: &str) -> Result<Identity> {
         let properties = |name: &str| name.ends_with("superPassword").then(|| "new".into());
         let text = r#"S { D required user_super=old "user_a\"ü"="€"; };"#;
-        let jaas = Jaas::parse(text, &properties)?;
+        let jaas = Jaas::parse(text.as_bytes(), &properties)?;
         let server = ServerLogin::new(jaas.section("S").unwrap(), service, &properties)?;
         let client = ClientLogin::new(&Section::password(user, password), &properties)?;
         let (mut initiator, mut token) = client.initiator(service, "unused")?;

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use aws_lc_rs::digest::{SHA256, digest};
+use formats::text::decode_lossy;
 
 use crate::{Error, Password, Side, StoreFile, store};
 
@@ -81,8 +82,7 @@ impl<T: Default> Reloadable<T> {
 
         let read = read(file);
         let hash = read.as_ref().map_err(Error::clone).map(|(bytes, password)| {
-            [digest(&SHA256, bytes).as_ref(), digest(&SHA256, password.as_bytes()).as_ref()]
-                .concat()
+            [digest(&SHA256, bytes).as_ref(), digest(&SHA256, password).as_ref()].concat()
         });
         if *last_read == hash {
             return None;
@@ -90,11 +90,18 @@ impl<T: Default> Reloadable<T> {
         *last_read = hash;
 
         let outcome = read.and_then(|(bytes, password)| {
-            let parsed = (self.parse)(&bytes, &password).or_else(|problem| {
-                // The exact text comes first, because a store may have been made with it.
-                let bare = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
+            // The exact text comes first, because a store may have been made with it.
+            let exact = String::from_utf8_lossy(&password);
+            let exact = match file.password {
+                Password::File(_) => exact.strip_suffix('\n').unwrap_or(&exact),
+                Password::Text(_) => &exact,
+            };
+
+            let parsed = (self.parse)(&bytes, exact).or_else(|problem| {
+                let text = decode_lossy(&password);
+                let bare = text.trim_end_matches(['\r', '\n']);
                 match file.password {
-                    Password::File(_) if bare != password => (self.parse)(&bytes, bare),
+                    Password::File(_) if bare != exact => (self.parse)(&bytes, bare),
                     _ => Err(problem),
                 }
             });
@@ -110,7 +117,7 @@ impl<T: Default> Reloadable<T> {
 }
 
 /// Returns the content of a store, and its password.
-fn read(file: &StoreFile) -> Result<(Vec<u8>, String), Error> {
+fn read(file: &StoreFile) -> Result<(Vec<u8>, Vec<u8>), Error> {
     let read = |name, path: &Path| {
         store::read_file(path).map_err(|cause| {
             error(file, name, path, format!("{cause}; check the path and its permissions"))
@@ -118,11 +125,8 @@ fn read(file: &StoreFile) -> Result<(Vec<u8>, String), Error> {
     };
 
     let password = match &file.password {
-        Password::Text(text) => text.clone(),
-        Password::File(path) => {
-            let text = String::from_utf8_lossy(&read("passwordPath", path)?).into_owned();
-            text.strip_suffix('\n').unwrap_or(&text).to_owned()
-        }
+        Password::Text(text) => text.clone().into_bytes(),
+        Password::File(path) => read("passwordPath", path)?,
     };
     Ok((read("location", &file.path)?, password))
 }

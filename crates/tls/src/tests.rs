@@ -378,16 +378,17 @@ fn a_password_file_may_have_a_byte_order_mark_and_any_line_ending() {
     let (dir, root) = (TempDir::new().unwrap(), Party::new("root", None, as_ca));
     let path = dir.path().display();
     let lines = format!("ssl.trustStore.location={path}/jks ssl.trustStore.passwordPath={path}/pw");
-    let load = |password: &str, saved: &str| {
+    let load = |password: &str, saved: &[u8]| {
         fs::write(dir.path().join("jks"), jks_trust_store(&root.der, password)).unwrap();
         fs::write(dir.path().join("pw"), saved).unwrap();
         Context::load(parse(Purpose::Client, &lines).unwrap())
     };
     for saved in ["pw", "pw\n", "pw\r\n", "\u{feff}pw\n\n"] {
-        load("pw", saved).unwrap();
+        load("pw", saved.as_bytes()).unwrap();
     }
-    load("pw\r", "pw\r\n").unwrap();
-    assert_refused(load("pw", "other\r\n"), "the password is wrong");
+    load("pw", b"\xff\xfep\0w\0\r\0\n\0").unwrap();
+    load("pw\r", b"pw\r\n").unwrap();
+    assert_refused(load("pw", b"other\r\n"), "the password is wrong");
 }
 
 #[test]

@@ -69,11 +69,8 @@ pub(crate) fn client_properties(bytes: &[u8]) {
         script_variables: &[],
     };
     let _ = CommandLine::read_from(&[], sources);
-    let parsed = match formats::text::decode_text(bytes) {
-        Ok(text) => Properties::parse_unicode(&text),
-        Err(_) => Properties::parse(bytes),
-    };
-    let Ok(parsed) = parsed else { return };
+    let Ok(text) = formats::text::decode_properties(bytes) else { return };
+    let Ok(parsed) = Properties::parse_unicode(&text) else { return };
     // The input must not choose a file to open. A path with a null character opens none.
     let pairs = parsed.entries().iter().map(|entry| {
         let is_path = ["location", "Path", "Store", ".config", ".conf"]

@@ -86,6 +86,42 @@ fn a_script_saved_on_windows_can_have_comments_and_exit() {
     assert_eq!(workspace.stdout("rookeeper get /a"), "#1");
 }
 
+/// C-242
+#[test]
+fn a_pasted_space_is_named_and_creates_nothing() {
+    let workspace = Workspace::new();
+    workspace.stdout("rookeeper create /source ''");
+    for (space, name) in [
+        ("\u{a0}", "no-break space (U+00A0)"),
+        ("\u{3000}", "full-width space (U+3000)"),
+        ("\u{200b}", "zero-width space (U+200B)"),
+    ] {
+        for (line, exit_code) in [
+            ("create~/a~x", 127),
+            ("~create /a x", 127),
+            ("create /a~x", 1),
+            ("create -s /a~ x", 1),
+            ("create -e~/a x", 1),
+            ("create /a~x\nredo 0", 1),
+            ("cp /source /a~", 1),
+            ("mv /source /a~", 1),
+            ("get /source~", 1),
+        ] {
+            workspace.write("script", line.replace('~', space));
+            workspace.expect("rookeeper shell < script", exit_code, name);
+        }
+    }
+    assert_eq!(workspace.stdout("rookeeper ls /"), "source\nzookeeper\n");
+}
+
+#[test]
+fn values_and_quoted_paths_keep_their_spaces() {
+    let workspace = Workspace::new();
+    workspace.write("script", "\u{a0}\ncreate '/a\u{3000}b' 1\u{a0}kg\nget /a\u{3000}b\n");
+    workspace.stdout("rookeeper shell --stop-on-error < script");
+    assert_eq!(workspace.stdout("rookeeper get '/a\u{3000}b'"), "1\u{a0}kg");
+}
+
 #[test]
 fn an_unknown_command_gets_a_hint() {
     let workspace = Workspace::new();

@@ -6,7 +6,7 @@ use harness::Workspace;
 fn yaml_on_standard_input_is_read_as_yaml() {
     let here = Workspace::new();
     let apply = "echo 'port: 80 # http' | rookeeper config apply app -";
-    here.expect(apply, 0, "read as YAML; as properties, port would differ");
+    here.expect(apply, 0, "read as YAML, but properties can look the same");
     assert_eq!(here.stdout("rookeeper config get app port"), "80\n");
     here.expect(&format!("{apply} --format properties"), 0, "part of the value");
     assert_eq!(here.stdout("rookeeper config get app port"), "80 # http\n");

@@ -21,6 +21,7 @@ use command::{
     ClosedOutput, Color, CommandError, CommandResult, eprint_colored, eprint_line,
     on_closed_output, print_line, write_output,
 };
+use formats::text::is_odd_space;
 use rookeeper_client::{Client, ClientBuilder, RequestError, State, Watch};
 use tokio::runtime::Runtime;
 
@@ -115,7 +116,7 @@ impl Shell {
             command::keep_stderr_plain();
         }
         if commands::is_help_request(&command) {
-            shell.execute(&command);
+            shell.execute(&command, &[]);
             return shell.exit_code;
         }
 
@@ -130,7 +131,7 @@ impl Shell {
         if command.is_empty() {
             shell.run_repl();
         } else {
-            shell.execute(&command);
+            shell.execute(&command, &[]);
             // As in Apache's shell, the session is not closed, so its ephemeral znodes remain until
             // it expires. No script for that shell has `--config`.
             if shell.invocation.connection.settings.local.is_some() {
@@ -416,24 +417,27 @@ impl Shell {
 
     /// Adds a line to the history and executes it. Skips blank lines and comments.
     fn execute_line(&mut self, line: &str) {
-        let (words, has_unclosed_quote) = words::split_checked(line);
-        if words.is_empty() || line.trim_start().starts_with('#') {
+        let words = words::split(line);
+        let text = line.trim_start_matches(|it: char| it.is_whitespace() || is_odd_space(it));
+        if words.all.is_empty() || text.is_empty() || text.starts_with('#') {
             return;
         }
-        words.iter().for_each(|word| command::secrets::remember(word));
-        if has_unclosed_quote {
+
+        words.all.iter().for_each(|word| command::secrets::remember(word));
+        if words.has_unclosed_quote {
             eprint_line("warning: a quote is not closed, and is ignored");
         }
         self.history.push(line.to_owned());
-        self.execute(&words);
+        self.execute(&words.all, &words.unquoted);
     }
 
-    pub(crate) fn execute(&mut self, words: &[String]) {
+    /// Executes a command. `unquoted` are those of its words that are known to have had no quotes.
+    fn execute(&mut self, words: &[String], unquoted: &[String]) {
         if !self.is_strict() {
             // Apache's shell exits with the code of the last command.
             self.exit_code = 0;
         }
-        if let Err(error) = commands::execute(self, words) {
+        if let Err(error) = commands::execute(self, words, unquoted) {
             self.fail(&error);
             let refusal = self.wait(self.invocation.connection.find_refusal(error.code));
             if let Some(trouble) = refusal.ok().flatten().or_else(|| self.diagnose_failure()) {

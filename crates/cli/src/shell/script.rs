@@ -1,10 +1,10 @@
-//! Reads the lines of a shell script, in any encoding and line ending that editors save.
+//! Reads the lines of a shell script, in UTF-8 or UTF-16 and with any line ending.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead};
 
 use command::eprint_line;
-use formats::text::{decode_text, is_utf16};
+use formats::text::{check_line, decode_text, is_utf16};
 
 use crate::common::connection::jvm_property;
 
@@ -37,8 +37,8 @@ impl Echo {
 /// interactively.
 pub(crate) struct Script<R> {
     input: R,
-    /// Lines that were read and not yet returned. `None` is a line that is not UTF-8.
-    pending: VecDeque<Option<String>>,
+    /// Lines that were read and not yet returned.
+    pending: VecDeque<Vec<u8>>,
     line_number: usize,
     has_ended: bool,
 }
@@ -68,10 +68,7 @@ impl<R: BufRead> Script<R> {
         for line in bytes.strip_suffix(b"\n").unwrap_or(&bytes).split(|byte| *byte == b'\n') {
             // A lone carriage return ends a line too, as it does in Apache's shell.
             let lines = line.strip_suffix(b"\r").unwrap_or(line).split(|byte| *byte == b'\r');
-            self.pending.extend(lines.map(|line| {
-                let line = std::str::from_utf8(line).ok()?;
-                Some(line.trim_start_matches('\u{feff}').trim_end_matches('\x1a').to_owned())
-            }));
+            self.pending.extend(lines.map(Vec::from));
         }
         Ok(())
     }
@@ -91,10 +88,12 @@ impl<R: BufRead> Iterator for Script<R> {
 
         let line = self.pending.pop_front()?;
         self.line_number += 1;
-        Some(line.ok_or_else(|| {
-            let number = self.line_number;
+
+        let number = self.line_number;
+        let line = str::from_utf8(&line).map_err(|_| {
             format!("line {number} is not valid UTF-8; save the script as UTF-8, or use -b or -x")
-        }))
+        });
+        Some(line.and_then(|line| check_line(line, number)))
     }
 }
 
@@ -117,5 +116,13 @@ mod tests {
         let lines: Vec<_> = Script::new(&b"\nset /a \xe9\nls /"[..]).collect();
         assert!(lines[1].as_ref().unwrap_err().starts_with("line 2 is not valid UTF-8"));
         assert_eq!(lines[2].as_deref(), Ok("ls /"));
+    }
+
+    #[test]
+    fn no_line_of_utf16_without_a_mark_is_returned() {
+        let wide = Vec::from_iter("ls /\r\nls /a\r\n".encode_utf16().flat_map(u16::to_le_bytes));
+        for line in Script::new(wide.as_slice()) {
+            assert!(line.unwrap_err().contains("UTF-16 without a byte order mark"));
+        }
     }
 }

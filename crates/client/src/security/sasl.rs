@@ -219,10 +219,11 @@ impl Security {
 
     pub(super) fn load_sasl(&mut self, get: Lookup<'_>) -> Result<(), SecurityError> {
         let jaas = Jaas::from_properties(get).map_err(|error| SecurityError(error.to_string()))?;
+        let jaas = jaas.unwrap_or_default();
         let chosen = get("zookeeper.sasl.clientconfig");
         let name = chosen.as_deref().unwrap_or("Client");
-        let missing = format!("the JAAS file has no section {name}");
-        match jaas.as_ref().and_then(|jaas| jaas.section(name)) {
+        let missing = jaas.describe_missing(name);
+        match jaas.section(name) {
             Some(section) => self.sasl = Some(Sasl::load(section, get)?),
             None if chosen.is_some() => return Err(SecurityError(missing)),
             // A server's JAAS file often reaches its host's clients through `JVMFLAGS`.

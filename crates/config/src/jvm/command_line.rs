@@ -215,7 +215,8 @@ impl CommandLine {
         }
 
         let text = match (sources.read_file)(path) {
-            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+            Ok(bytes) => formats::text::decode_leniently(&bytes)
+                .map_err(|problem| ConfigError::Usage(format!("{name}: {problem}")))?,
             // Java does not start, but earlier releases did (C-190).
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 // A word such as `@x` may be the rest of a password.
@@ -227,10 +228,9 @@ impl CommandLine {
             Err(error) => return Err(ConfigError::Unreadable { path: path.to_owned(), error }),
         };
 
-        let text = text.trim_start_matches('\u{feff}');
         let words = match argument_file {
-            Some(_) => split_argument_file(text),
-            None => split_words(text, QUOTES),
+            Some(_) => split_argument_file(&text),
+            None => split_words(&text, QUOTES),
         };
         let place = Place { origin: Origin::File(path.into()), depth: place.depth + 1, ..*place };
         self.parse_words(&words, &place, sources).map(|()| true)
@@ -364,5 +364,21 @@ mod tests {
             line.properties.get("zookeeper.datadir.autocreate").map(|p| p.value.as_str()),
             Some("false")
         );
+    }
+
+    #[test]
+    fn a_file_of_options_may_be_utf16_with_a_byte_order_mark() {
+        let read_file = |bytes: &[u8]| {
+            let sources = JvmSources {
+                variable: &|name| (name == "JDK_JAVA_OPTIONS").then(|| "@options".into()),
+                read_file: &|_| Ok(bytes.into()),
+                script_variables: &[],
+            };
+            CommandLine::read_from(&[], sources).map(|line| format!("{line:?}"))
+        };
+
+        let wide = b"\xff\xfe-\0D\0a\0=\0b\0";
+        assert_eq!(read_file(wide).unwrap(), read_file(b"-Da=b").unwrap());
+        assert!(read_file(&wide[2..]).unwrap_err().to_string().contains("UTF-16 without"));
     }
 }

@@ -33,7 +33,10 @@ pub fn read_myid(
 
     let origin = Origin::Line { file: path.clone(), line };
     let setting = Setting { key: "myid".into(), value: value.escape_debug().to_string(), origin };
-    let id = value.parse().map_err(|_| setting.invalid("write only the number of this server"))?;
+    let id = value.parse().map_err(|_| {
+        let encoding = formats::text::decode_text(&bytes).err();
+        setting.invalid(encoding.unwrap_or_else(|| "write only the number of this server".into()))
+    })?;
 
     if bytes.split(|byte| matches!(byte, b'\n' | b'\r')).next() != Some(value.as_bytes()) {
         settings.add_notice(setting.warning(format!(
@@ -82,6 +85,11 @@ mod tests {
             assert_eq!(id, Some(2), "{bytes:?}");
             assert!(warning.contains("Apache ZooKeeper refuses"), "{warning}");
         }
+    }
+
+    #[test]
+    fn utf16_without_a_mark_is_named_as_the_cause() {
+        assert!(read(b"2\0\r\0\n\0").unwrap_err().contains("UTF-16 without a byte order mark"));
     }
 
     #[test]

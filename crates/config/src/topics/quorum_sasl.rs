@@ -85,7 +85,7 @@ impl QuorumSasl {
         let server_name = settings.get(&SERVER_SECTION);
         let learner_name = settings.get(&LEARNER_SECTION);
         let section = |name: &str| {
-            let missing = || enabled.invalid(format!("the JAAS file has no section {name}"));
+            let missing = || enabled.invalid(jaas.describe_missing(name));
             jaas.section(name).cloned().ok_or_else(missing)
         };
         let sections = [section(&server_name)?, section(&learner_name)?];

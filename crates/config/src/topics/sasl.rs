@@ -88,18 +88,23 @@ impl ClientSasl {
     }
 
     pub(crate) fn warn_if_unusable(&self, settings: &Settings, is_required: bool) {
+        let remedy = match settings.get(&JAAS_FILE) {
+            Some(file) => {
+                format!("add the section {} to {}", settings.get(&SERVER_SECTION), file.value)
+            }
+            None => {
+                format!("set -D{} to a JAAS file that has the server's section", Jaas::PROPERTY)
+            }
+        };
+        let unusable = |state| format!("{state}, but no client can authenticate with it; {remedy}");
+
         let warning = match &self.login {
-            None if is_required => {
-                "SASL is required, but no client can authenticate with it; set \
-                 -Djava.security.auth.login.config to a JAAS file that has the server's section"
-            }
-            None if self.scheme.is_some() => {
-                "the SASL provider is registered, but no client can authenticate with it; set \
-                 -Djava.security.auth.login.config to a JAAS file that has the server's section"
-            }
+            None if is_required => unusable("SASL is required"),
+            None if self.scheme.is_some() => unusable("the SASL provider is registered"),
             Some(_) if self.scheme.is_none() => {
                 "clients can authenticate with SASL, but ACLs cannot name them; set \
                  authProvider.sasl=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
+                    .to_owned()
             }
             _ => return,
         };
@@ -117,7 +122,7 @@ fn login(settings: &Settings) -> Result<Option<SaslLogin>, ConfigError> {
     let name = settings.get(&SERVER_SECTION);
     let jaas = Jaas::from_properties(&properties).map_err(invalid)?.unwrap_or_default();
     let Some(section) = jaas.section(&name) else {
-        let text = format!("the JAAS file has no section {name:?}, so SASL is off for clients");
+        let text = format!("{}, so SASL is off for clients", jaas.describe_missing(&name));
         settings.add_notice(Notice::note(text));
         return Ok(None);
     };
@@ -183,6 +188,22 @@ mod tests {
         assert!(config.access.sasl.login.is_some());
         assert!(config.notices[0].to_string().contains("ACLs cannot name them"));
         assert!(!format!("{config:?}").contains("s3cret"));
+    }
+
+    #[test]
+    fn a_jaas_file_without_the_section_is_named_as_the_cause() {
+        for (jaas, cause) in [
+            ("", "it is empty"),
+            ("// Server { D required; };", "only comments"),
+            ("Server { };", "no section Server with a login module"),
+            ("Client { D required; };", "no section Server, so"),
+        ] {
+            let config = read(PROVIDER, Some(jaas)).unwrap();
+            let notices = String::from_iter(config.notices.iter().map(ToString::to_string));
+            assert!(notices.contains(cause), "{notices}");
+            assert!(notices.contains("add the section Server to "), "{notices}");
+            assert!(!notices.contains("set -D"), "{notices}");
+        }
     }
 
     #[test]

@@ -80,14 +80,14 @@ impl Logins {
             ZOO_QUORUM_LEARNER_PASSWORD";
 
         let variables = &context.variables;
-        let text = context.host.read_text(path).ok_or_else(|| context.unreadable(path))?;
+        let bytes = context.host.read(path).ok_or_else(|| context.unreadable(path))?;
         for name in OVERRIDDEN.split(' ').filter(|name| variables.take(name).is_some()) {
             context.warn(format!("{name} has no effect: {path} exists, and is used as it is"));
         }
 
         let mut logins = Logins { mounted: Some(path.into()), ..Logins::default() };
         if variables.is_on(CLIENT_SWITCH) {
-            let file = parse_jaas(&text).map_err(|error| format!("{path}: {error}"))?;
+            let file = parse_jaas(&bytes).map_err(|error| format!("{path}: {error}"))?;
             let option = |section, key: &str| file.section(section)?.option(key);
             let user = variables.take("ZOO_CLIENT_USER").or(option("Client", "username"));
             let user = user.filter(|user| !user.is_empty());
@@ -190,8 +190,8 @@ impl Logins {
 }
 
 /// Parses a JAAS file, and leaves each `${property}` for the server to expand.
-pub(crate) fn parse_jaas(text: &str) -> Result<Jaas> {
-    Jaas::parse(text, &|name| Some(format!("${{{name}}}"))).map_err(|error| error.to_string())
+pub(crate) fn parse_jaas(bytes: &[u8]) -> Result<Jaas> {
+    Jaas::parse(bytes, &|name| Some(format!("${{{name}}}"))).map_err(|error| error.to_string())
 }
 
 fn is_generated(context: &Context<'_>, path: &str) -> bool {

@@ -71,8 +71,8 @@ impl Server {
 pub(super) fn add_login(system: &System<'_>, client: &mut Command, dir: &str, config: &ZooCfg) {
     let files = [dir, &config.in_data_dir(FALLBACK_CONF)].map(|dir| format!("{dir}/{JAAS_FILE}"));
     let has_login = |path: &&String| {
-        let text = system.read_text(path).unwrap_or_default();
-        parse_jaas(&text).is_ok_and(|file| file.section("Client").is_some())
+        let bytes = system.read(path).unwrap_or_default();
+        parse_jaas(&bytes).is_ok_and(|file| file.section("Client").is_some())
     };
     if let Some(file) = files.iter().find(has_login) {
         let own = variable("CLIENT_JVMFLAGS").unwrap_or_default();

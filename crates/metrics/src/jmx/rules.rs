@@ -51,8 +51,7 @@ impl JmxRules {
 
     pub(super) fn parse(bytes: &[u8]) -> Result<JmxRules, String> {
         // Java reads the file in its own charset, and a comment may be in any.
-        let text = formats::text::decode_text(bytes);
-        let keys = yaml::parse(&text.unwrap_or_else(|_| formats::text::decode_lossy(bytes)))?;
+        let keys = yaml::parse(&formats::text::decode_leniently(bytes)?)?;
         if keys.contains_key("httpServer") {
             return Err("httpServer may demand TLS or a password, which this port cannot have; \
                         remove that key, or use the Prometheus endpoint with HTTPS"

@@ -1,20 +1,19 @@
 //! Reads an [export](super::export) one entry at a time, so that memory never holds its text.
 
 use std::fmt;
-use std::io::{self, BufReader, Read};
+use std::io::{BufReader, Read};
 use std::sync::Arc;
 
-use formats::text::{decode_text, is_utf16};
+use formats::text::{after_mark, decode_text, is_utf16};
 use rookeeper_client::validate_path;
 use serde::de::{Deserializer as _, Error as _, SeqAccess, Visitor};
 
+use super::foreign_files;
 use super::znode::NodeCopy;
 use super::znodes::{Duplicate, Znodes, ZnodesBuilder};
 use crate::{NodeContent, acl};
 
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
-
-/// The number of bytes that are examined for the encoding.
+/// The number of bytes that are examined for the format and the encoding.
 const HEAD_BYTES: u64 = 64 << 10;
 
 /// Parses and validates a whole file. Each returned path is empty or a valid absolute path, so
@@ -22,6 +21,7 @@ const HEAD_BYTES: u64 = 64 << 10;
 pub fn parse(mut input: impl Read) -> Result<Znodes, String> {
     let mut head = Vec::new();
     input.by_ref().take(HEAD_BYTES).read_to_end(&mut head).map_err(|error| error.to_string())?;
+    foreign_files::check(&head)?;
 
     // A terminal must not be read again after its end. UTF-16 is rare, and is converted as a whole.
     let is_complete = (head.len() as u64) < HEAD_BYTES;
@@ -37,15 +37,11 @@ pub fn parse(mut input: impl Read) -> Result<Znodes, String> {
         return parse_utf8(&mut text.as_bytes());
     }
 
-    let mut head = head.as_slice();
-    while let Some(rest) = head.strip_prefix(BYTE_ORDER_MARK) {
-        head = rest;
-    }
-    parse_utf8(&mut head.chain(input))
+    parse_utf8(&mut after_mark(&head).chain(input))
 }
 
 fn parse_utf8(input: &mut dyn Read) -> Result<Znodes, String> {
-    let mut json = serde_json::Deserializer::from_reader(BufReader::new(WithoutCtrlZ(input)));
+    let mut json = serde_json::Deserializer::from_reader(BufReader::new(input));
     let mut entries = Entries::default();
     if let Err(error) = json.deserialize_seq(&mut entries).and_then(|()| json.end()) {
         return Err(entries.refusal.unwrap_or_else(|| describe_error(&error)));
@@ -66,26 +62,6 @@ fn describe_error(error: &serde_json::Error) -> String {
 
 fn locate(index: usize, path: &str, reason: &str) -> String {
     format!("entry {}, path {path:?}: {reason}", index + 1)
-}
-
-/// Replaces Ctrl-Z, with which some Windows programs end a file, by a tab. JSON skips that between
-/// values, and refuses both in a string.
-struct WithoutCtrlZ<'a>(&'a mut dyn Read);
-
-impl Read for WithoutCtrlZ<'_> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let length = self.0.read(into)?;
-
-        // This search takes a word at a time, and nearly always finds nothing.
-        if !into[..length].contains(&b'\x1a') {
-            return Ok(length);
-        }
-
-        for byte in into[..length].iter_mut().filter(|byte| **byte == b'\x1a') {
-            *byte = b'\t';
-        }
-        Ok(length)
-    }
 }
 
 /// Collects the elements of the file's array.
@@ -168,7 +144,7 @@ mod tests {
         let expected = parse(clean.as_bytes());
         assert_eq!(expected.as_ref().map(Znodes::len), Ok(2));
 
-        let marked = format!("\u{feff}{}\x1a", clean.replace('\n', "\r\n"));
+        let marked = format!("\u{feff}{}", clean.replace('\n', "\r\n"));
         let wide: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert!(parse(marked.as_bytes()) == expected);
         assert!(parse(wide.as_slice()) == expected);

@@ -5,6 +5,7 @@ pub(crate) mod counters;
 mod delete;
 pub mod export;
 mod export_parser;
+mod foreign_files;
 mod moving;
 mod pattern;
 mod plan;

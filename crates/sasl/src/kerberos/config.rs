@@ -83,7 +83,10 @@ impl Config {
         if self.files_read > FILES_MAX {
             bail!("krb5.conf includes itself, or more than {FILES_MAX} files");
         }
-        self.parse(&String::from_utf8_lossy(&read_file(path)?), Self::include)
+
+        let text = formats::text::decode_leniently(&read_file(path)?);
+        let text = text.map_err(|problem| crate::Error::new(problem).context(path.display()))?;
+        self.parse(&text, Self::include)
     }
 
     /// Adds the settings of one file. Like Java, it skips lines that it does not understand.
@@ -92,7 +95,6 @@ impl Config {
         text: &str,
         include: fn(&mut Self, Include<'_>) -> Result<()>,
     ) -> Result<()> {
-        let text = text.trim_start_matches('\u{feff}');
         let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty()).peekable();
 
         let mut section = Section::Other;

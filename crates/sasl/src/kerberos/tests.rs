@@ -190,10 +190,19 @@ fn krb5_conf_follows_includes() {
 
 #[test]
 fn a_byte_order_mark_does_not_hide_the_first_section_of_krb5_conf() {
-    let (mut config, text) =
-        (Config::default(), "\u{feff}[libdefaults]\r\npermitted_enctypes = aes256-sha2\r\n");
-    config.parse(text, |_, _| Ok(())).unwrap();
-    assert_eq!(config.enctypes("permitted_enctypes"), Ok(vec![20]));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let load = |bytes: &[u8]| {
+        fs::write(&file, bytes).unwrap();
+        let path = file.path().display().to_string();
+        Config::load(&|name| (name == "java.security.krb5.conf").then(|| path.clone()))
+    };
+
+    let text = "\u{feff}[libdefaults]\r\npermitted_enctypes = aes256-sha2\r\n";
+    let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    for bytes in [text.as_bytes(), &wide] {
+        assert_eq!(load(bytes).unwrap().enctypes("permitted_enctypes"), Ok(vec![20]));
+    }
+    assert!(load(&wide[2..]).is_err_and(|error| error.to_string().contains("UTF-16")));
 }
 
 #[test]

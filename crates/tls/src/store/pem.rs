@@ -1,5 +1,6 @@
 //! PEM stores.
 
+use formats::text::decode_lossy;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::pem::Pem;
 
@@ -14,11 +15,11 @@ const UNSUPPORTED: &str =
     "the key's encryption is weak or not supported; encrypt it again with openssl pkcs8 -topk8";
 
 fn parse_blocks(bytes: &[u8]) -> Result<Vec<Pem>, String> {
-    // Java finds blocks after a byte order mark and in indented text.
-    let text = String::from_utf8_lossy(bytes).replace('\u{feff}', "");
-    // `cat` joins two blocks on one line if the first file has no final newline.
+    // `cat` joins two blocks on one line if the first file has no final newline. The byte order
+    // mark of the second file is then between them.
+    let text = decode_lossy(bytes).replace('\u{feff}', "");
     let text = text.replace("----------BEGIN ", "-----\n-----BEGIN ");
-    // Java needs no line break between the markers and the content.
+    // Java needs no line break between the markers and the content, and allows indentation.
     let text = text.replace("----- ", "-----\n").replace("-----END ", "\n-----END ");
     let is_header = |line: &str| ENCRYPTION_HEADERS.iter().any(|name| line.starts_with(name));
     let lines = text.split(['\r', '\n']).map(str::trim).filter(|line| !is_header(line));
@@ -45,7 +46,7 @@ pub(crate) fn parse_certificates(bytes: &[u8]) -> Result<Vec<CertificateDer<'sta
 
 /// Reads the first key and all certificates. More kinds of key work than in Java (C-061).
 pub(crate) fn parse_key(bytes: &[u8], secret: &Secret<'_>) -> Result<KeyEntry, String> {
-    if String::from_utf8_lossy(bytes).contains(ENCRYPTION_HEADERS[0]) {
+    if decode_lossy(bytes).contains(ENCRYPTION_HEADERS[0]) {
         return Err(UNSUPPORTED.into());
     }
 

@@ -2,6 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 
+use formats::text::decode_lossy;
 use rustls::pki_types::CertificateRevocationListDer;
 use rustls::pki_types::pem::PemObject;
 use x509_parser::asn1_rs::Tag;
@@ -79,10 +80,10 @@ impl<'a> UnverifiedCrl<'a> {
 impl Crl {
     /// Reads a CRL in DER or PEM, and checks that `issuer` signed it.
     pub(crate) fn parse(bytes: &[u8], issuer: &X509Certificate<'_>) -> Result<Self, &'static str> {
-        let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
         let der = match bytes.first() {
             Some(&SEQUENCE) => bytes.into(),
-            _ => CertificateRevocationListDer::from_pem_slice(bytes).map_err(|_| MALFORMED)?,
+            _ => CertificateRevocationListDer::from_pem_slice(decode_lossy(bytes).as_bytes())
+                .map_err(|_| MALFORMED)?,
         };
         let parts = UnverifiedCrl::split(&der).ok_or(MALFORMED)?;
         parts.verify(issuer)?;

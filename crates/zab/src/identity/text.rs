@@ -32,7 +32,7 @@ impl fmt::Display for IdentityError {
 impl core::error::Error for IdentityError {}
 
 fn find<'a>(text: &'a str, key: &str) -> Option<&'a str> {
-    let mut pairs = text.trim_start_matches('\u{feff}').lines().filter_map(|it| it.split_once('='));
+    let mut pairs = text.lines().filter_map(|it| it.split_once('='));
     pairs.find(|(name, _)| name.trim() == key).map(|(_, value)| value.trim())
 }
 

@@ -390,7 +390,7 @@ fn an_empty_new_voter_activates_only_the_pending_change() {
 fn the_text_form_round_trips() {
     for stored in [stored(true), cloned()].into_iter().flatten() {
         assert_eq!(stored.to_string().parse(), Ok(stored));
-        let edited = format!("\u{feff}{}later=1\n", stored.to_string().replace('\n', " \r\n"));
+        let edited = format!("{}later=1\n", stored.to_string().replace('\n', " \r\n"));
         assert_eq!(edited.parse(), Ok(stored));
         for identity in [None, Some(stored.identity)] {
             let shared = Some(Zxid::NONE);

@@ -9,7 +9,7 @@ use std::{env, fs};
 use command::eprint_line;
 use config::{CommandLine, JvmSources, Origin, Properties, read_options_file};
 use formats::escape::escape_field;
-use formats::text::decode_text;
+use formats::text::{decode_properties, decode_text};
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Sasl, SaslBuilder, Security};
 
@@ -127,14 +127,12 @@ fn read_jvm_flags() -> Result<Sources, String> {
 
 fn read_properties(options: &SecurityOptions, mut properties: Sources) -> Result<Sources, String> {
     if let Some(file) = &options.client_configuration {
-        let bytes = read_file(file)?;
+        let text = decode_properties(&read_file(file)?);
+        let text = text.map_err(|problem| format!("{}: {problem}", file.display()))?;
+
         let source = |line| format!("{}, line {line}", file.display());
-        let parsed = match decode_text(&bytes) {
-            Ok(text) => Properties::parse_unicode(&text),
-            Err(_) => Properties::parse(&bytes),
-        };
-        let parsed =
-            parsed.map_err(|error| format!("{}: invalid \\u escape", source(error.line)))?;
+        let parsed = Properties::parse_unicode(&text)
+            .map_err(|error| format!("{}: invalid \\u escape", source(error.line)))?;
 
         for entry in parsed.entries() {
             properties.set(&entry.key, &entry.value, &source(entry.line));

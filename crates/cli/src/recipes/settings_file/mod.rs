@@ -1,13 +1,13 @@
 //! The files that `rookeeper config apply` reads: Java properties, YAML and JSON.
 
-mod encoding;
 mod json;
 mod properties;
 mod tree;
 mod yaml;
 
-use std::collections::HashSet;
 use std::path::Path;
+
+use formats::text::{decode_lossy, decode_text, is_odd_space};
 
 pub(super) use properties::format_line;
 
@@ -37,12 +37,19 @@ pub(crate) fn parse(
     format: Option<Format>,
 ) -> Result<SettingsFile, String> {
     let mut file = SettingsFile::default();
-    let text = encoding::decode(bytes, &mut file.warnings)?;
-    match format.or_else(|| detect_format(path, &text, &mut file.warnings)) {
-        Some(Format::Properties) => properties::parse(&text, &mut file)?,
-        Some(Format::Yaml) => file.settings = yaml::parse(&text, &mut file.warnings)?,
-        Some(Format::Json) => file.settings = json::parse(&text, &mut file.warnings)?,
-        None => parse_flat(&text, is_stream(path), &mut file)?,
+    let format = format.unwrap_or_else(|| {
+        choose_format(path, &with_line_feeds(&decode_lossy(bytes)), &mut file.warnings)
+    });
+
+    let text = match format {
+        Format::Properties => properties::decode(bytes, &mut file.warnings)?,
+        Format::Yaml | Format::Json => decode_text(bytes)?,
+    };
+    let text = with_line_feeds(&text);
+    match format {
+        Format::Properties => properties::parse(&text, &mut file)?,
+        Format::Yaml => file.settings = yaml::parse(&text, &mut file.warnings)?,
+        Format::Json => file.settings = json::parse(&text, &mut file.warnings)?,
     }
 
     file.warnings
@@ -53,14 +60,12 @@ pub(crate) fn parse(
     Ok(file)
 }
 
+fn with_line_feeds(text: &str) -> String {
+    text.replace("\r\n", "\n").replace('\r', "\n")
+}
+
 /// What an input method types for `:` and `=`.
 const ODD_SEPARATORS: [char; 4] = ['：', '﹕', '∶', '＝'];
-
-/// True for the spaces of web pages and input methods, which no format treats as white space.
-fn is_odd_space(character: char) -> bool {
-    character.is_whitespace() && !character.is_ascii()
-        || matches!(character, '\u{200b}' | '\u{2060}' | '\u{feff}')
-}
 
 /// The warning for a setting with a character that was probably meant as syntax.
 fn find_look_alike(key: &str, value: &str) -> Option<String> {
@@ -77,96 +82,70 @@ fn find_look_alike(key: &str, value: &str) -> Option<String> {
     Some(format!("the key {key:?} {problem}"))
 }
 
-/// Returns `None` for a text that may be either properties or YAML.
-fn detect_format(path: &Path, text: &str, warnings: &mut Vec<String>) -> Option<Format> {
+/// Selects the format by the extension, or else by the shape of the text.
+fn choose_format(path: &Path, text: &str, warnings: &mut Vec<String>) -> Format {
     let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
-    match extension.to_str() {
-        Some("yml" | "yaml") => Some(Format::Yaml),
-        Some("json") => Some(Format::Json),
-        _ if looks_like_json(text) => Some(Format::Json),
-        Some("properties") => {
-            if looks_like_yaml(text) {
-                warnings.push("read as properties, but it looks like YAML; see --format".into());
-            }
-            Some(Format::Properties)
+    let is_stream = path == Path::new("-") || platform::file::is_descriptor(path);
+    let mut warn = |choice: &str| warnings.push(format!("read as {choice}; see --format"));
+
+    match (extension.to_str().unwrap_or_default(), find_shape(text)) {
+        ("yml" | "yaml", _) => Format::Yaml,
+        ("json", _) | (_, Shape::Json) => Format::Json,
+        ("properties", Shape::Colons) | (_, Shape::Other) => Format::Properties,
+        ("properties", Shape::Yaml) => {
+            warn("properties, but it looks like YAML");
+            Format::Properties
         }
-        _ => looks_like_yaml(text).then_some(Format::Yaml),
+        (_, Shape::Yaml) => Format::Yaml,
+        (_, Shape::Colons) if is_stream => {
+            warn("YAML, but properties can look the same");
+            Format::Yaml
+        }
+        (_, Shape::Colons) => {
+            warn("properties, but it looks like YAML");
+            Format::Properties
+        }
     }
 }
 
-/// True for standard input and for a shell's process substitution.
-fn is_stream(path: &Path) -> bool {
-    path == Path::new("-") || platform::file::is_descriptor(path)
+enum Shape {
+    /// It starts like an object or an array.
+    Json,
+    /// It has a line `---`, or nests a line below `key:`.
+    Yaml,
+    /// It has only `key: value`, which is valid both in YAML and in properties.
+    Colons,
+    Other,
 }
 
-/// Parses a text without nesting. `key: value` is valid in both formats. It is YAML in a stream,
-/// and properties in a named file. If the formats disagree about a key, a warning names it.
-fn parse_flat(text: &str, is_stream: bool, file: &mut SettingsFile) -> Result<(), String> {
-    let mut warnings = Vec::new();
-    let as_yaml = yaml::parse(text, &mut warnings);
-    // YAML reads `message=Error: none` as the key `message=Error`.
-    let is_yaml = |all: &[(String, String)]| !all.iter().any(|(key, _)| key.contains('='));
-    match as_yaml {
-        Ok(settings) if !settings.is_empty() && is_yaml(&settings) => {
-            let mut other = SettingsFile::default();
-            if properties::parse(text, &mut other).is_ok() {
-                let choice = match is_stream {
-                    true => "read as YAML; as properties",
-                    false => "read as properties; as YAML",
-                };
-                file.warnings.extend(describe_disagreement(choice, &settings, &other.settings));
-                if !is_stream {
-                    return properties::parse(text, file);
-                }
-            }
-
-            file.warnings.append(&mut warnings);
-            file.settings = settings;
-            Ok(())
-        }
-        Err(error) if starts_like_yaml(text) => {
-            properties::parse(text, file).map_err(|_| error.clone())?;
-            file.warnings.push(format!("read as properties, because it is not YAML ({error})"));
-            Ok(())
-        }
-        _ => properties::parse(text, file),
+fn find_shape(text: &str) -> Shape {
+    let inside = text.trim_start().strip_prefix(['{', '[']).unwrap_or_default();
+    if inside.trim_start().starts_with(['"', '{', '}', ']']) {
+        return Shape::Json;
     }
-}
 
-fn describe_disagreement(
-    choice: &str,
-    yaml: &[(String, String)],
-    properties: &[(String, String)],
-) -> Option<String> {
-    let same: HashSet<_> = properties.iter().collect();
-    let keys = yaml.iter().filter(|setting| !same.contains(setting)).map(|(key, _)| key.as_str());
-    let keys: Vec<&str> = keys.collect();
-    (!keys.is_empty()).then(|| {
-        let keys = keys.join(", ");
-        format!("{choice}, {keys} would differ; --format selects the format")
-    })
-}
-
-/// True if the first setting has the form `key: value`.
-fn starts_like_yaml(text: &str) -> bool {
-    let first = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'));
-    first.and_then(|line| line.split_once(": ")).is_some_and(|(key, _)| !key.contains('='))
-}
-
-fn looks_like_json(text: &str) -> bool {
-    let inside = text.trim_start().strip_prefix(['{', '[']);
-    inside.is_some_and(|inside| inside.trim_start().starts_with(['"', '{', '}', ']']))
-}
-
-/// True if the text starts a YAML document, or nests a line below `key:`.
-fn looks_like_yaml(text: &str) -> bool {
     let lines = text.lines().map(|line| line.split(" #").next().unwrap_or(line).trim_end());
-    let lines: Vec<&str> =
-        lines.filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    let lines = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
+    let has_colon = |line: &str| {
+        let key = line.split_once(": ").map(|(key, _)| key).or(line.strip_suffix(':'));
+        key.is_some_and(|key| !key.contains('='))
+    };
+
     let nests = |pair: &[&str]| {
         pair[0].ends_with(':') && !pair[0].contains('=') && pair[1].starts_with([' ', '\t', '-'])
     };
-    lines.first() == Some(&"---") || lines.windows(2).any(nests)
+    if lines.contains(&"---") || lines.windows(2).any(nests) {
+        return Shape::Yaml;
+    }
+
+    let continues = |line: &str| line.starts_with([' ', '\t', ']', '}', '.']);
+    match lines.split_first() {
+        Some((first, rest)) if has_colon(first) => {
+            let is_uniform = rest.iter().all(|line| has_colon(line) || continues(line));
+            if is_uniform { Shape::Colons } else { Shape::Other }
+        }
+        _ => Shape::Other,
+    }
 }
 
 /// Returns the reason to refuse a key that makes its document depend on a Spring profile.

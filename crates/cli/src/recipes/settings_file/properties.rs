@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use formats::properties::{self, BLANKS, LogicalLine, find_unescaped, key_length, skip_separator};
+use formats::text::{decode_properties, decode_text, is_utf16};
 
 use super::super::output::unicode_escaped;
 use super::{SettingsFile, check_not_conditional};
@@ -20,6 +21,24 @@ pub(in super::super) fn format_line(key: &str, value: &str) -> String {
 fn escape(text: &str) -> String {
     let text = text.replace('\\', "\\\\").replace('\n', "\\n");
     unicode_escaped(&text.replace('\r', "\\r").replace('\t', "\\t"))
+}
+
+/// Decodes Unicode, or else ISO-8859-1, which is Java's traditional encoding for properties.
+pub(super) fn decode(bytes: &[u8], warnings: &mut Vec<String>) -> Result<String, String> {
+    let Some(error) = str::from_utf8(bytes).err().filter(|_| !is_utf16(bytes)) else {
+        return decode_text(bytes);
+    };
+    let text = decode_properties(bytes)?;
+
+    // GBK and the extra characters of Windows-1252 would be stored garbled.
+    let line = bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
+    let has_control = bytes.iter().any(|byte| (0x80..0xa0).contains(byte));
+    if has_control || bytes.windows(4).any(|run| run.iter().all(|byte| !byte.is_ascii())) {
+        return Err(format!("line {line} is neither UTF-8 nor ISO-8859-1; save the file as UTF-8"));
+    }
+
+    warnings.push(format!("line {line} is not UTF-8, so the file is read as ISO-8859-1"));
+    Ok(text)
 }
 
 /// Adds the settings of `text`, whose lines end with `\n`, to `file`.
@@ -121,8 +140,9 @@ fn is_windows_path(value: &str) -> bool {
         .is_some_and(|it| it.starts_with(['n', 'r', 't', 'f']))
 }
 
-/// Earlier releases of `config get` printed spaces and colons in keys without escapes. Returns the
-/// end of such a key if the line may be one of theirs. Their keys never contain a slash.
+/// Returns the end of a key with unescaped spaces or colons, if the line may have one. Files that
+/// the first `config get` saved have such keys, never with a slash. Java's rule would cut them
+/// short, and `--prune` would then delete the settings that the file was saved to keep.
 fn unescaped_key_end(line: &str, java_end: usize) -> Option<usize> {
     let key = line[..find_unescaped(line, "=")?].trim_end_matches(BLANKS);
     (key.len() > java_end && !key.contains('/') && !key.contains(": ")).then_some(key.len())

@@ -132,7 +132,8 @@ fn flat_yaml_is_recognized_without_a_file_name() {
             assert_eq!(read(name, text).0, [setting], "{text}");
         }
     }
-    check("-", "port: 80\nurl: http://h?a=b", &["port=80", "url=http://h?a=b"]);
+    assert_eq!(read("-", "port: 80\nurl: http://h?a=b").0, ["port=80", "url=http://h?a=b"]);
+    check("-", "port: 80\nmessage=Error: none", &["port=80", "message=Error: none"]);
     check("-", "message=Error: none", &["message=Error: none"]);
     check("-", "port=80 # http", &["port=80 # http"]);
     check("-", "port:80", &["port=80"]);
@@ -141,9 +142,8 @@ fn flat_yaml_is_recognized_without_a_file_name() {
 #[test]
 fn no_key_or_value_changes_without_a_warning() {
     for (name, text, setting, warning) in [
-        ("-", "a: 1\nport: 80 # http", "port=80", "read as YAML; as properties, port would differ"),
-        ("app.conf", "pw: ab #1", "pw=ab #1", "read as properties; as YAML, pw would differ"),
-        ("-", "pattern: %d # date", "pattern=%d # date", "read as properties, because"),
+        ("-", "a: 1\nport: 80 # http", "port=80", "read as YAML, but properties can look"),
+        ("app.conf", "pw: ab #1", "pw=ab #1", "read as properties, but it looks like YAML"),
         ("a.properties", "port: 80 # http", "port=80 # http", "line 1: the text from # on is part"),
         ("a.properties", "db:\n  size: 5", "size=5", "looks like YAML"),
         ("a.properties", "a=x\\.y", "a=x.y", "a single backslash is dropped"),
@@ -181,7 +181,10 @@ fn bad_files_are_refused_with_the_cause() {
     let doubled = |n: usize| format!("a{0}: &a{0} [*a{n}, *a{n}]\n", n + 1);
     let bomb =
         format!("a0: &a0 {}\n{}", "x".repeat(1 << 16), (0..40).map(doubled).collect::<String>());
-    let cases: [(&str, &[u8], &str); 20] = [
+    let cases: [(&str, &[u8], &str); 23] = [
+        ("-", b"pattern: %d # date", "invalid YAML"),
+        ("a.yml", b"a: caf\xe9", "line 1 is not valid UTF-8"),
+        ("a.properties", b"a=1\x1a", "Ctrl-Z"),
         ("a.properties", b"a=1\nb\n", "line 2: expected key=value"),
         ("a.properties", b"a=C:\\users", "line 1: \\u needs four"),
         ("a.properties", b"a=\\ud83d", "half of a surrogate pair"),

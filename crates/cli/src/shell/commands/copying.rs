@@ -13,6 +13,7 @@ use crate::subtrees::import::Import;
 
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("cp", "[-f] [--counters|--no-counters] source target", 2, copy)
+        .creating(2)
         .with_options(WRITE_OPTIONS)
         .extension(),
     Command::new("diff", "[-server host:port] [--counters] left right", 2, diff)
@@ -26,9 +27,11 @@ pub(super) const COMMANDS: &[Command] = &[
         .with_options(&[ALL_COUNTERS, NO_COUNTERS])
         .extension(),
     Command::new("import", "[-f] [--counters|--no-counters] file path", 2, import)
+        .creating(2)
         .with_options(WRITE_OPTIONS)
         .extension(),
     Command::new("mv", "[-f] [--counters|--no-counters] source target", 2, rename)
+        .creating(2)
         .with_options(WRITE_OPTIONS)
         .extension(),
 ];

@@ -137,7 +137,7 @@ mod tests {
     fn every_command_has_a_valid_example_and_explains_its_options() {
         assert!(names().eq(TOPICS.iter().map(|(name, ..)| *name)));
         for command in all() {
-            let args = command.options.parse(&words::split(topic(command).1)).unwrap();
+            let args = command.options.parse(&words::split(topic(command).1).all).unwrap();
             assert_eq!(args.word(0), command.name);
             let range = command.words_min..=command.words_max;
             assert!(range.contains(&(args.words.len() - 1)), "{}", command.name);

@@ -3,6 +3,7 @@
 mod copying;
 mod ensemble;
 mod help;
+mod odd_spaces;
 mod old_syntax;
 mod quotas;
 mod reading;
@@ -34,6 +35,8 @@ pub struct Command {
     words_min: usize,
     /// The maximum number of arguments. Further ones are ignored with a warning.
     words_max: usize,
+    /// The position of the argument that names a znode to create.
+    new_path: Option<usize>,
     /// True if the command needs no session.
     is_offline: bool,
     run: Handler,
@@ -56,6 +59,7 @@ impl Command {
             options,
             words_min,
             words_max,
+            new_path: None,
             is_offline: false,
             run,
             is_extension: false,
@@ -74,6 +78,11 @@ impl Command {
 
     const fn with_one_of(mut self, all: &'static [OptionSpec]) -> Command {
         self.options = Options::one(all);
+        self
+    }
+
+    const fn creating(mut self, position: usize) -> Command {
+        self.new_path = Some(position);
         self
     }
 
@@ -151,10 +160,22 @@ pub(crate) fn options(name: &str) -> Vec<String> {
     options.iter().map(|option| format!("-{} ", option.name)).collect()
 }
 
-/// Parses and executes one command line.
-pub(crate) fn execute(shell: &mut Shell, words: &[String]) -> CommandResult {
+/// Parses and executes one command line, of whose `words` the `unquoted` ones had no quotes.
+pub(crate) fn execute(shell: &mut Shell, words: &[String], unquoted: &[String]) -> CommandResult {
     let words = &old_syntax::translate(words);
     let name = words.first().map_or("", String::as_str);
+    odd_spaces::check_command_word(name).map_err(|it| it.with_exit_code(COMMAND_NOT_FOUND))?;
+
+    if let Some(Command { new_path: Some(position), options, .. }) = find(name)
+        && let Ok(args) = options.parse(words)
+    {
+        odd_spaces::check_new_path(args.word(*position), unquoted)?;
+    }
+
+    dispatch(shell, name, words).map_err(|error| odd_spaces::explain(error, unquoted))
+}
+
+fn dispatch(shell: &mut Shell, name: &str, words: &[String]) -> CommandResult {
     let Some(command) = find(name) else {
         return Err(report_unknown(shell, name).with_exit_code(COMMAND_NOT_FOUND));
     };

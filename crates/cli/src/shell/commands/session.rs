@@ -96,14 +96,14 @@ fn redo(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let line = line.ok_or_else(|| CommandError::new("Command index out of range"))?;
 
     let words = words::split(&line);
-    if words.first().is_some_and(|name| name == "redo") {
+    if words.all.first().is_some_and(|name| name == "redo") {
         return Err(CommandError::new("No redoing redos"));
     }
 
     if let Some(redo) = shell.history.last_mut() {
         *redo = line;
     }
-    super::execute(shell, &words)
+    super::execute(shell, &words.all, &words.unquoted)
 }
 
 fn sync(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {

@@ -21,6 +21,7 @@ const TTL_MS_MAX: u64 = 0xff_ffff_ffff;
 pub(super) const COMMANDS: &[Command] = &[
     Command::new("create", "[-s] [-e] [-c] [-t ttl] path [data] [acl]", 1, create)
         .max_words(3)
+        .creating(1)
         .with_options(&[
             flag("e", "Ephemeral: deleted when this session ends"),
             flag("s", "Sequential: the server appends a 10-digit counter to the name"),
