@@ -5,6 +5,7 @@
 //! - `srvr`, `member_report`, `usage`: the mode of a running server, and what Rookeeper adds.
 //! - `finding`: what a check has found, with its id and its remedy.
 //! - `text`: turns the bytes of a file into text.
+//! - `yaml`: the trees of settings files and JMX rules.
 //! - `escape`, `secrets`: make text safe to show, without control characters or passwords.
 //! - `protection`: recognizes the keys that must not be ignored quietly.
 
@@ -27,3 +28,5 @@ pub mod srvr;
 pub mod text;
 #[cfg(feature = "member-report")]
 pub mod usage;
+#[cfg(feature = "yaml")]
+pub mod yaml;

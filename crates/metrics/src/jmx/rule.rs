@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use formats::yaml::{Map, Node};
+
 use super::bean::{Bean, DOMAIN, Value};
 use super::pattern::{Groups, Pattern};
-use super::yaml::{Map, Node};
 use crate::Sample;
 
 /// The limit on the length of a name, a label or a help text, before and after its expansion.
@@ -82,8 +83,8 @@ impl Rule {
         };
 
         let labels = match keys.get("labels") {
-            None | Some(Node::Null) => &Map::new(),
-            Some(Node::Map(labels)) if labels.len() <= LABELS_MAX => labels,
+            None | Some(Node::Null) => &Map::default(),
+            Some(Node::Map(labels)) if labels.keys().len() <= LABELS_MAX => labels,
             Some(_) => return Err(format!("labels must be a mapping of up to {LABELS_MAX} names")),
         };
         let label = |name: &String| Ok((name.clone(), text(labels, name)?.unwrap_or("").into()));

@@ -7,12 +7,14 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Instant;
 
+use formats::yaml::{Map, Node};
+
 use super::bean::{Bean, DOMAIN};
 use super::object_name::ObjectName;
 use super::page::{Page, Repeated};
 use super::pattern::TooSlow;
 use super::rule::{Attribute, Rule, Series, switch};
-use super::yaml::{self, Map, Node};
+use super::yaml;
 use crate::Family;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -50,9 +52,8 @@ impl JmxRules {
     }
 
     pub(super) fn parse(bytes: &[u8]) -> Result<JmxRules, String> {
-        // Java reads the file in its own charset, and a comment may be in any.
-        let keys = yaml::parse(&formats::text::decode_leniently(bytes)?)?;
-        if keys.contains_key("httpServer") {
+        let keys = yaml::parse(bytes)?;
+        if keys.get("httpServer").is_some() {
             return Err("httpServer may demand TLS or a password, which this port cannot have; \
                         remove that key, or use the Prometheus endpoint with HTTPS"
                 .into());
@@ -66,7 +67,7 @@ impl JmxRules {
         };
         let rules = match list(&keys, "rules")? {
             Some(nodes) => nodes.iter().enumerate().map(parse_rule).collect::<Result<_, _>>()?,
-            None => vec![Rule::parse(&Map::new())?],
+            None => vec![Rule::parse(&Map::default())?],
         };
 
         let used = ["rules", EXCLUDED_ATTRIBUTES, LOWER_CASE_NAMES, LOWER_CASE_LABELS];
@@ -78,7 +79,11 @@ impl JmxRules {
             excluded_attributes: excluded_attributes(&keys)?,
             has_lower_case_names: switch(&keys, LOWER_CASE_NAMES)?,
             has_lower_case_labels: switch(&keys, LOWER_CASE_LABELS)?,
-            ignored_keys: keys.into_keys().filter(|key| !used.contains(&key.as_str())).collect(),
+            ignored_keys: keys
+                .keys()
+                .filter(|key| !used.contains(&key.as_str()))
+                .cloned()
+                .collect(),
         })
     }
 
@@ -212,14 +217,14 @@ fn texts(keys: &Map, key: &str) -> Result<Option<Vec<String>>, String> {
 }
 
 fn object_names(keys: &Map, [key, older]: [&str; 2]) -> Result<Option<Vec<ObjectName>>, String> {
-    let names = texts(keys, if keys.contains_key(key) { key } else { older })?;
+    let names = texts(keys, if keys.get(key).is_some() { key } else { older })?;
     names.map(|names| names.iter().map(|name| ObjectName::parse(name)).collect()).transpose()
 }
 
 fn excluded_attributes(keys: &Map) -> Result<Vec<(ObjectName, BTreeSet<String>)>, String> {
     let beans = match keys.get(EXCLUDED_ATTRIBUTES) {
         None => return Ok(Vec::new()),
-        Some(Node::Map(beans)) if beans.len() <= ITEMS_MAX => beans,
+        Some(Node::Map(beans)) if beans.keys().len() <= ITEMS_MAX => beans,
         Some(_) => return Err(format!("{EXCLUDED_ATTRIBUTES} must map object names to lists")),
     };
 

@@ -2,21 +2,22 @@
 
 use std::fmt;
 
+use formats::yaml::{DEPTH_MAX, Map, Node};
 use serde::Deserializer;
 use serde::de::{MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::tree::{DEPTH_MAX, Value};
+use super::tree::flatten;
 
 pub(super) fn parse(
     text: &str,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<(String, String)>, String> {
     let value = serde_json::from_str(text).and_then(|raw| convert(raw, 0));
-    value.map_err(|error| format!("invalid JSON: {error}"))?.flatten(warnings)
+    flatten(value.map_err(|error| format!("invalid JSON: {error}"))?, warnings)
 }
 
-fn convert(raw: &RawValue, depth: usize) -> serde_json::Result<Value> {
+fn convert(raw: &RawValue, depth: usize) -> serde_json::Result<Node> {
     if depth > DEPTH_MAX {
         return Err(serde::de::Error::custom("nested too deeply"));
     }
@@ -25,15 +26,15 @@ fn convert(raw: &RawValue, depth: usize) -> serde_json::Result<Value> {
         Some(b'{') => {
             let entries = serde_json::Deserializer::from_str(text).deserialize_map(Entries)?;
             let convert = |(key, raw)| Ok((key, convert(raw, depth + 1)?));
-            Value::Map(entries.into_iter().map(convert).collect::<serde_json::Result<_>>()?)
+            Node::Map(Map(entries.into_iter().map(convert).collect::<serde_json::Result<_>>()?))
         }
         Some(b'[') => {
             let items = serde_json::from_str::<Vec<&RawValue>>(text)?.into_iter();
-            Value::List(items.map(|raw| convert(raw, depth + 1)).collect::<Result<_, _>>()?)
+            Node::List(items.map(|raw| convert(raw, depth + 1)).collect::<Result<_, _>>()?)
         }
-        Some(b'"') => Value::Text(serde_json::from_str(text)?),
-        Some(b'n') => Value::Null,
-        _ => Value::Text(text.to_owned()),
+        Some(b'"') => Node::Text(serde_json::from_str(text)?),
+        Some(b'n') => Node::Null,
+        _ => Node::Text(text.to_owned()),
     })
 }
 

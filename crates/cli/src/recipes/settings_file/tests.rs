@@ -201,7 +201,7 @@ fn bad_files_are_refused_with_the_cause() {
         ("a.yml", b"a: !include {b: 1}", "unknown tag"),
         ("a.yml", b"a: {null: 1}", "a key is null"),
         ("a.yml", b"a=1", "at the top level"),
-        ("a.yml", bomb.as_bytes(), "too much data"),
+        ("a.yml", bomb.as_bytes(), "too many values"),
         ("a.json", br#"{"a": 1, "a": 2}"#, "a is set twice"),
         ("a.json", b"{\"a\": 1,\n}", "line 2"),
         ("a.json", deep.as_bytes(), "nested too deeply"),

@@ -1,17 +1,12 @@
-//! YAML settings. This uses the parser's events, so that scalars keep their spelling: `1.10` and
-//! `007` are stored as written.
+//! YAML settings, with checks for text that YAML reads otherwise than its author expects.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::str::Chars;
+use std::collections::{BTreeMap, HashSet};
 
-use yaml_rust2::parser::{Event, Parser};
-use yaml_rust2::scanner::TScalarStyle;
+use formats::text::is_odd_space;
+use formats::yaml::{self, Dialect, Event, Place, TScalarStyle};
 
-use super::tree::{DEPTH_MAX, Value};
-use super::{ODD_SEPARATORS, check_not_conditional, is_odd_space};
-
-/// Limit for the memory of all copies that anchors and aliases make.
-const COPIED_BYTES_MAX: usize = 64 << 20;
+use super::tree::flatten;
+use super::{ODD_SEPARATORS, check_not_conditional};
 
 /// The tags of YAML's own types, such as `!!str`.
 const STANDARD_TAGS: [&str; 10] =
@@ -22,29 +17,15 @@ pub(super) fn parse(
     text: &str,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<(String, String)>, String> {
-    let mut reader = Reader {
-        parser: Parser::new_from_str(text),
-        lines: text.lines().collect(),
-        line: 1,
-        anchors: HashMap::new(),
-        unused_anchors: BTreeMap::new(),
-        copied_bytes: 0,
-        warnings,
-    };
-
-    let mut documents = Vec::new();
-    loop {
-        match reader.next()? {
-            Event::StreamEnd => break,
-            Event::StreamStart | Event::DocumentStart | Event::DocumentEnd => {}
-            event => documents.push(reader.read_value(event, 0)?.flatten(reader.warnings)?),
-        }
+    let mut checks =
+        Checks { lines: text.lines().collect(), unused_anchors: BTreeMap::new(), warnings };
+    let roots = yaml::parse(text, &mut checks)?;
+    for key in checks.unused_anchors.into_values() {
+        warnings.push(format!("{key}: the word after & is an anchor; quote it to keep it"));
     }
 
-    for key in reader.unused_anchors.values() {
-        reader.warnings.push(format!("{key}: the word after & is an anchor; quote it to keep it"));
-    }
-
+    let documents = roots.into_iter().map(|root| flatten(root, warnings));
+    let mut documents = documents.collect::<Result<Vec<_>, _>>()?;
     documents.retain(|settings| !settings.is_empty());
     if documents.len() > 1 {
         documents.iter().flatten().try_for_each(|(key, _)| check_not_conditional(key))?;
@@ -73,190 +54,103 @@ fn find_false_syntax(text: &str) -> Option<char> {
     space.or(after_key.filter(|it| ODD_SEPARATORS.contains(it)))
 }
 
-struct Reader<'a> {
-    parser: Parser<Chars<'a>>,
+/// Refuses unquoted text that only looks like a setting or a list item. It would be stored under
+/// another key, and `--prune` would delete the intended one.
+fn check_syntax(text: &str) -> Result<(), String> {
+    let Some(character) = find_false_syntax(text) else { return Ok(()) };
+    Err(format!(
+        "U+{:04X} is not a space or a colon in YAML; retype it, or put the text in quotes",
+        u32::from(character)
+    ))
+}
+
+/// True for text in which a full-width colon is usual, as in Chinese.
+fn is_prose(text: &str) -> bool {
+    text.contains(|it: char| it.is_alphabetic() && !it.is_ascii()) && !text.contains(is_odd_space)
+}
+
+fn is_number_or_boolean(text: &str) -> bool {
+    text.parse::<f64>().is_ok_and(f64::is_finite) || text.parse::<bool>().is_ok()
+}
+
+struct Checks<'a> {
     lines: Vec<&'a str>,
-    /// The line of the last event.
-    line: usize,
-    anchors: HashMap<usize, Value>,
     /// The keys of the scalars whose anchor has no alias, such as `password: &secret`.
     unused_anchors: BTreeMap<usize, String>,
-    copied_bytes: usize,
     warnings: &'a mut Vec<String>,
 }
 
-impl Reader<'_> {
-    fn next(&mut self) -> Result<Event, String> {
-        let (event, marker) = self.parser.next_token().map_err(|error| {
-            format!("line {}: invalid YAML: {}", error.marker().line(), error.info())
-        })?;
-        self.line = marker.line();
-        Ok(event)
-    }
+impl Dialect for Checks<'_> {
+    const BYTES_MAX: usize = 64 << 20;
+    const REFUSES_REPEATED_KEYS: bool = true;
 
-    fn error(&self, text: &str) -> String {
-        format!("line {}: {text}", self.line)
-    }
-
-    fn read_value(&mut self, event: Event, depth: usize) -> Result<Value, String> {
-        if depth > DEPTH_MAX {
-            return Err(self.error("nested too deeply"));
+    fn inspect(&mut self, event: &mut Event, place: Place<'_>, line: usize) -> Result<(), String> {
+        if let Event::Scalar(.., Some(tag))
+        | Event::SequenceStart(_, Some(tag))
+        | Event::MappingStart(_, Some(tag)) = event
+            && (tag.handle == "!" || !STANDARD_TAGS.contains(&tag.suffix.as_str()))
+        {
+            // The tag's name is left out, because it may be a password that starts with `!`.
+            return Err("unknown tag; put a value that starts with ! in quotes".to_owned());
+        }
+        if let Event::Alias(anchor) = event {
+            self.unused_anchors.remove(anchor);
         }
 
-        let (value, anchor) = match event {
-            Event::Scalar(_, _, _, Some(tag))
-            | Event::SequenceStart(_, Some(tag))
-            | Event::MappingStart(_, Some(tag))
-                if tag.handle == "!" || !STANDARD_TAGS.contains(&tag.suffix.as_str()) =>
-            {
-                // The tag's name is left out, because it may be a password that starts with `!`.
-                return Err(self.error("unknown tag; put a value that starts with ! in quotes"));
-            }
-            Event::Scalar(text, style, anchor, tag) => {
-                let is_null = style == TScalarStyle::Plain
-                    && tag.is_none_or(|tag| tag.suffix != "str")
-                    && matches!(text.as_str(), "~" | "null" | "Null" | "NULL");
-                (if is_null { Value::Null } else { Value::Text(text) }, anchor)
-            }
-            Event::SequenceStart(anchor, _) => (self.read_list(depth)?, anchor),
-            Event::MappingStart(anchor, _) => (self.read_map(depth)?, anchor),
-            Event::Alias(anchor) => {
-                self.unused_anchors.remove(&anchor);
-                let value = self.anchors.get(&anchor).cloned();
-                let value = value.ok_or_else(|| self.error("an alias refers to itself"))?;
-                self.count_copy(&value, depth)?;
-                return Ok(value);
-            }
-            _ => return Err(self.error("expected a value")),
+        let Event::Scalar(text, style @ TScalarStyle::Plain, anchor, tag) = event else {
+            return Ok(());
         };
-
-        if anchor != 0 {
-            self.count_copy(&value, depth)?;
-            self.anchors.insert(anchor, value.clone());
-        }
-        Ok(value)
-    }
-
-    fn count_copy(&mut self, value: &Value, depth: usize) -> Result<(), String> {
-        let (bytes, inner_depth) = value.measure();
-        self.copied_bytes += bytes;
-        match self.copied_bytes > COPIED_BYTES_MAX || depth + inner_depth > DEPTH_MAX {
-            true => Err(self.error("aliases expand to too much data")),
-            false => Ok(()),
-        }
-    }
-
-    fn read_list(&mut self, depth: usize) -> Result<Value, String> {
-        let mut items = Vec::new();
-        loop {
-            match self.next()? {
-                Event::SequenceEnd => return Ok(Value::List(items)),
-                event => {
-                    self.check_item(&event)?;
-                    items.push(self.read_value(event, depth + 1)?);
+        match place {
+            // Spring writes such a key in brackets: `errors[404]`.
+            Place::Key if tag.is_none() && is_number_or_boolean(text) => {
+                self.warnings.push(format!("line {line}: the key {text} is stored as [{text}]"));
+                *text = format!("[{text}]");
+            }
+            Place::Root => {}
+            Place::Item if is_prose(text) => {}
+            Place::Key | Place::Item => check_syntax(text)?,
+            Place::Value { key, key_line } => {
+                // Text on the line of its key is a value, whatever it looks like.
+                if line > key_line {
+                    self.check_value_below(key, text, line)?;
                 }
-            }
-        }
-    }
-
-    fn read_map(&mut self, depth: usize) -> Result<Value, String> {
-        let mut entries = Vec::new();
-        let mut merged = Vec::new();
-        let mut keys = HashSet::new();
-        loop {
-            let key = match self.next()? {
-                Event::MappingEnd => break,
-                event => self.read_key(event, depth)?,
-            };
-            if key != "<<" && !keys.insert(key.clone()) {
-                return Err(self.error(&format!("{key} is set twice")));
-            }
-
-            let key_line = self.line;
-            let event = self.next()?;
-            // Text on the line of its key is a value, whatever it looks like.
-            if self.line > key_line {
-                self.check_syntax(&event)?;
-            }
-            self.check_scalar(&key, key_line, &event);
-
-            match self.read_value(event, depth + 1)? {
-                Value::List(maps) if key == "<<" => merged.extend(maps),
-                map if key == "<<" => merged.push(map),
-                value => entries.push((key, value)),
+                self.check_lost_text(key, key_line, *anchor);
             }
         }
 
-        for map in merged {
-            let Value::Map(inherited) = map else { return Err(self.error("<< needs a mapping")) };
-            entries.extend(inherited.into_iter().filter(|(key, _)| keys.insert(key.clone())));
+        // `key:` plainly means the empty value, and needs no warning as `null` does.
+        if text.is_empty() {
+            *style = TScalarStyle::SingleQuoted;
         }
-        Ok(Value::Map(entries))
+        Ok(())
     }
+}
 
-    /// Checks a list item, unless it is prose in which a full-width colon is usual, as in Chinese.
-    fn check_item(&self, event: &Event) -> Result<(), String> {
-        let is_prose = |text: &str| {
-            text.contains(|it: char| it.is_alphabetic() && !it.is_ascii())
-                && !text.contains(is_odd_space)
-        };
-
-        match event {
-            Event::Scalar(text, ..) if is_prose(text) => Ok(()),
-            _ => self.check_syntax(event),
-        }
-    }
-
-    /// Refuses unquoted text that only looks like a setting or a list item. It would be stored
-    /// under another key, and `--prune` would delete the intended one.
-    fn check_syntax(&self, event: &Event) -> Result<(), String> {
-        let Event::Scalar(text, TScalarStyle::Plain, ..) = event else { return Ok(()) };
-        let Some(character) = find_false_syntax(text) else { return Ok(()) };
-        Err(self.error(&format!(
-            "U+{:04X} is not a space or a colon in YAML; retype it, or put the text in quotes",
-            u32::from(character)
-        )))
-    }
-
-    /// Warns of a value that loses text for want of quotes: `color: #fff` or `password: &secret`.
-    fn check_scalar(&mut self, key: &str, key_line: usize, value: &Event) {
-        let Event::Scalar(text, TScalarStyle::Plain, anchor, _) = value else { return };
-        // `port:8080` below its parent lacks a space, but `host:2181` may be meant as a value.
+impl Checks<'_> {
+    /// Checks a value on a later line than its key, which may be meant as a nested setting.
+    fn check_value_below(&mut self, key: &str, text: &str, line: usize) -> Result<(), String> {
+        // `port:8080` lacks a space, but `host:2181` may be meant as a value.
         let rest = text.trim_start_matches(is_key_character);
-        if self.line > key_line && rest.starts_with([':', '=']) && !text.contains("://") {
-            let line = self.line;
+        if rest.starts_with([':', '=']) && !text.contains("://") {
             self.warnings.push(format!(
                 "line {line} is the value of {key}; a nested key needs a colon and a space"
             ));
         }
+        check_syntax(text)
+    }
 
-        if *anchor != 0 {
-            self.unused_anchors.insert(*anchor, key.to_owned());
+    /// Warns of a value that loses text for want of quotes: `color: #fff` or `password: &secret`.
+    fn check_lost_text(&mut self, key: &str, key_line: usize, anchor: usize) {
+        if anchor != 0 {
+            self.unused_anchors.insert(anchor, key.to_owned());
         }
+
         let line = self.lines.get(key_line.saturating_sub(1)).copied().unwrap_or_default();
         let comment = line.split_once(" #").map(|(_, comment)| comment);
         if comment.is_some_and(|it| it.starts_with(|first: char| !first.is_whitespace())) {
             self.warnings.push(format!(
                 "line {key_line}: {key}: the text from # on is a comment; quote it to keep it"
             ));
-        }
-    }
-
-    /// Spring writes a key that is a number or a boolean in brackets: `errors[404]`.
-    fn read_key(&mut self, event: Event, depth: usize) -> Result<String, String> {
-        self.check_syntax(&event)?;
-
-        let is_plain = matches!(event, Event::Scalar(_, TScalarStyle::Plain, _, None));
-        let is_number = |key: &str| key.parse::<f64>().is_ok_and(f64::is_finite);
-        let is_typed = |key: &str| is_plain && (is_number(key) || key.parse::<bool>().is_ok());
-        match self.read_value(event, depth + 1)? {
-            Value::Text(key) if is_typed(&key) => {
-                let line = self.line;
-                self.warnings.push(format!("line {line}: the key {key} is stored as [{key}]"));
-                Ok(format!("[{key}]"))
-            }
-            Value::Text(key) => Ok(key),
-            _ => Err(self.error("a key is null, a list or a mapping; put it in quotes")),
         }
     }
 }
