@@ -208,6 +208,9 @@ const scenarios = {
       await tab.confirm("Save");
       assert.deepEqual(cli.get(`/charsets/${charset}`), hex(stored + added));
     }
+    cli.create("/charsets/latin", hex("4d fc 6e 63 68 65 6e"));
+    await tab.show("/charsets/latin");
+    await tab.see(".data.hex", "M.nchen");
     cli.create("/charsets/marked", '\ufeff{"a":1}');
     await tab.show("/charsets/marked");
     await tab.see(".data .key", '"a"');

@@ -154,6 +154,8 @@ impl Api {
         let limits = &self.limits();
         match operation {
             "check-yaml" => helpers::check_yaml(arguments, limits.yaml_bytes),
+            "detect-charset" => charset::detect(arguments),
+            "encode-characters" => charset::encode(arguments),
             "diff" => diff::compare(arguments).await,
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,
@@ -242,6 +244,8 @@ pub fn fuzz_arguments(body: &[u8]) {
         arguments.acl().map(drop),
         helpers::digest(&arguments).map(drop),
         helpers::check_yaml(&arguments, limits.yaml_bytes).map(drop),
+        charset::detect(&arguments).map(drop),
+        charset::encode(&arguments).map(drop),
         subtree::parse_file(&arguments, &limits).map(drop),
     ];
     assert!(results.into_iter().filter_map(Result::err).all(|error| !error.message.is_empty()));

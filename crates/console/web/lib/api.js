@@ -161,6 +161,7 @@ import { ensembleName } from "./session.js";
  *   diff: number[][][], "set-acls": { znodes: number },
  *   "preview-acls": { rows: { path: string, acl: string[] }[], total: number, unchanged: number, fingerprint: string },
  *   digest: { id: string }, "check-yaml": { problem: string | null },
+ *   "detect-charset": { charset: MaybeText }, "encode-characters": { codes: (number[] | null)[] },
  *   sessions: Survey, "close-session": SessionRow, history: Timeline, undo: UndoPlan,
  *   "space-scan": { job: number }, "space-plan": { job: number }, "space-apply": { job: number },
  *   "space-prepare": { undo: string }, "space-poll": JobStatus, "space-cancel": JobStatus,

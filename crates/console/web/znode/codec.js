@@ -1,7 +1,7 @@
 // Converts between a znode's bytes and the text of each format.
 
 import { t } from "../lib/i18n.js";
-import { UTF_8, asText, detectCharset, textEncoder } from "./charset.js";
+import { UTF_8, asText, detectCharset, encodeText } from "./charset.js";
 
 export const FORMATS = {
   text: t("Text"),
@@ -60,7 +60,8 @@ export function detectSyntax(text, name) {
 export async function detect(bytes, name, chosen) {
   const format = chosen.format ?? (await detectCompression(bytes));
   const plain = await unpack(bytes, format ?? "text").catch(() => bytes);
-  const charset = chosen.charset ?? detectCharset(plain) ?? UTF_8;
+  // Without a guess the data is shown as Hex, and the user can still choose a charset.
+  const charset = chosen.charset ?? (await detectCharset(plain).catch(() => undefined)) ?? UTF_8;
   if (format) return { format, charset };
   const text = asText(bytes, charset);
   if (text === undefined && !chosen.charset) return { format: "hex", charset };
@@ -107,13 +108,16 @@ export async function decode(bytes, { format, charset }) {
 export async function exactEncoder(bytes, { format, charset }) {
   if (format === "hex") return undefined;
   const plain = await unpack(bytes, format);
-  const encoder = textEncoder(charset, plain);
-  if (toBase64(encoder(asText(plain, charset) ?? "")) === toBase64(plain)) return encoder;
+  const encoder = (/** @type {string} */ text) => encodeText(text, charset, plain);
+  if (toBase64(await encoder(asText(plain, charset) ?? "")) === toBase64(plain)) return encoder;
   const advice = editingAdvice(format);
   throw new Error(t("saving as {charset} would change other bytes of the data; {advice}", { charset, advice }));
 }
 
-/** @param {string} text @param {Coding} coding @param {(text: string) => Bytes} [encoder] @returns {Promise<Bytes>} */
+/**
+ * @param {string} text @param {Coding} coding @param {(text: string) => Promise<Bytes>} [encoder]
+ * @returns {Promise<Bytes>}
+ */
 export async function encode(text, { format, charset }, encoder) {
   if (format === "hex") {
     const digits = text.replace(/\s/g, "");
@@ -121,7 +125,8 @@ export async function encode(text, { format, charset }, encoder) {
       throw new Error(t("hex data needs pairs of the digits 0-9 and a-f"));
     return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
   }
-  const [plain, compression] = [(encoder ?? textEncoder(charset))(text), COMPRESSIONS[format]];
+  const plain = await (encoder?.(text) ?? encodeText(text, charset));
+  const compression = COMPRESSIONS[format];
   if (!compression) return plain;
   return new Uint8Array(
     await new Response(new Blob([plain]).stream().pipeThrough(new CompressionStream(compression))).arrayBuffer(),
