@@ -38,7 +38,9 @@ pub(super) fn check(head: &[u8]) -> Result<(), String> {
 
     match decode_leniently(head)?.trim_start().chars().next() {
         None | Some('[') => Ok(()),
-        Some(_) => Err("the file is not a JSON array, as `rookeeper export` writes one".to_owned()),
+        Some(first) => Err(format!(
+            "the file starts with {first:?}, so it is not a JSON array, as `rookeeper export` writes"
+        )),
     }
 }
 

@@ -14,7 +14,24 @@ pub(super) fn parse(
     warnings: &mut Vec<String>,
 ) -> Result<Vec<(String, String)>, String> {
     let value = serde_json::from_str(text).and_then(|raw| convert(raw, 0));
-    flatten(value.map_err(|error| format!("invalid JSON: {error}"))?, warnings)
+    flatten(value.map_err(|error| describe_error(text, &error))?, warnings)
+}
+
+/// Adds the cause of a common mistake, of which the parser's message gives only the place.
+fn describe_error(text: &str, error: &serde_json::Error) -> String {
+    let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
+    let rest = line.get(error.column().saturating_sub(1)..).unwrap_or_default();
+    let cause = match rest.chars().next() {
+        _ if text.trim().is_empty() => return "the file is empty".to_owned(),
+        Some('/' | '#') if error.is_syntax() => "; JSON has no comments",
+        Some('`') => "; remove the fence of the Markdown block",
+        Some('}' | ']') if error.is_syntax() => "; look for a stray comma or a missing value",
+        Some(other) if error.is_syntax() && !other.is_ascii() => {
+            "; retype that non-ASCII character"
+        }
+        _ => "",
+    };
+    format!("invalid JSON: {error}{cause}")
 }
 
 fn convert(raw: &RawValue, depth: usize) -> serde_json::Result<Node> {

@@ -245,3 +245,18 @@ fn doubtful_separators_get_a_warning() {
 fn a_list_item_may_have_a_full_width_colon() {
     assert_eq!(read("a.yaml", "tags:\n  - VIP：说明\n").0, ["tags[0]=VIP：说明"]);
 }
+
+#[test]
+fn common_mistakes_in_json_are_named() {
+    for (text, cause) in [
+        ("\n", "the file is empty"),
+        ("// note\n{}", "no comments"),
+        ("```json\n{}\n```", "Markdown"),
+        ("{\"a\": 1,\n}", "stray comma"),
+        ("{\"é\":\u{a0}1}", "non-ASCII"),
+        ("{“a”: 1}", "non-ASCII"),
+    ] {
+        let error = parse(Path::new("a.json"), text.as_bytes(), None).unwrap_err();
+        assert!(error.contains(cause), "{cause}: {error}");
+    }
+}
