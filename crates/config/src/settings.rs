@@ -119,6 +119,11 @@ impl Settings {
                  save it without"
                     .to_owned(),
             ),
+            Origin::Line { line, .. }
+                if it.key.contains('\0') && it.key.replace('\0', "") == key =>
+            {
+                Some(format!("line {line} is in UTF-16, as PowerShell's >> appends it; retype it"))
+            }
             Origin::Line { line, .. } if it.key != key && it.key.eq_ignore_ascii_case(key) => {
                 Some(format!("line {line} has {}: write {key}", it.key))
             }
@@ -322,6 +327,17 @@ mod tests {
             error.expect_err("not a number").to_string(),
             "zoo.cfg, line 2: clientPort=1 # x: write a whole number in decimal digits, without a unit, at most 2147483647; a comment needs a line of its own"
         );
+    }
+
+    #[test]
+    fn a_line_that_was_appended_in_utf16_is_named() {
+        let wide = |line: &str| String::from_iter(line.chars().flat_map(|it| [it, '\0']));
+
+        let error = fixtures::config(1, &format!("clientPort=1\n{}", wide("dataDir=/d")), "");
+        assert!(error.unwrap_err().contains("line 2 is in UTF-16"));
+
+        let config = fixtures::with_jaas(&wide("tickTime=1"), None).unwrap();
+        assert!(config.notices.iter().any(|it| it.to_string().contains("line is in UTF-16")));
     }
 
     #[test]

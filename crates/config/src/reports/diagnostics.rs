@@ -74,6 +74,8 @@ impl Diagnostics {
     fn warn_unknown_key(&mut self, key: &str, origin: &Origin) {
         let hint = if key.starts_with(BYTE_ORDER_MARK) {
             "the file begins with a byte order mark; save it without".to_owned()
+        } else if key.contains('\0') {
+            "the line is in UTF-16, as PowerShell's >> appends it; retype it".to_owned()
         } else if let Some(rest) = key.strip_prefix("zookeeper.") {
             format!("in this file the prefix is left out: write {rest}")
         } else if let Some(id) = misspelled_server_id(key) {
