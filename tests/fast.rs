@@ -30,7 +30,6 @@ mod commands {
 
     mod doctor {
         mod differences;
-        mod limits_file;
         mod missing_answers;
         mod remedy;
         mod report;
