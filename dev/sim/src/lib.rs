@@ -35,6 +35,6 @@ pub use process::{MembershipMode, open_directory, volume};
 pub use runner::batch::{Summary, run_many};
 pub use runner::mutation::{Detection, find_seed, plan_for_mutant, searched_mutants, with_mutant};
 pub use runner::shrink::shrink;
-pub use simulation::{Block, Report, ScriptedCluster, ServerConfig, run};
+pub use simulation::{Block, Report, ScriptedCluster, ServerConfig, run, unchecked_history};
 pub use workload::client::Client;
 pub use workload::sim_client::{ClientAction, ClientEvent, SimClient};

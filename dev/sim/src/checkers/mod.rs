@@ -22,8 +22,6 @@ mod order;
 mod reconfigs;
 mod refusals;
 mod sessions;
-#[cfg(test)]
-mod tests;
 mod tree;
 
 use std::fmt;

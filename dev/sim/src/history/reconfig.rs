@@ -14,17 +14,25 @@ pub(crate) const OPERATOR_CREDENTIALS: &str = "super:secret";
 /// A request to change the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reconfig {
-    pub(crate) edit: Edit,
+    /// The new membership.
+    pub edit: Edit,
     /// The version that the membership must have, if the request is conditional.
-    pub(crate) if_version: Option<Zxid>,
+    pub if_version: Option<Zxid>,
     /// True if the sender is the super user.
-    pub(crate) is_authorized: bool,
+    pub is_authorized: bool,
 }
 
 /// How a request describes the new membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Edit {
-    Incremental { joining: BTreeMap<usize, Member>, leaving: Vec<usize> },
+pub enum Edit {
+    /// By its difference from the old one.
+    Incremental {
+        /// The members that are added or changed, by server.
+        joining: BTreeMap<usize, Member>,
+        /// The servers that are removed.
+        leaving: Vec<usize>,
+    },
+    /// As a whole list.
     Bulk(MemberList),
 }
 

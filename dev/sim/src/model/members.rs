@@ -19,7 +19,7 @@ impl Ports {
 
 /// One `server.N` line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Member {
+pub struct Member {
     pub(crate) ports: Ports,
     pub(crate) is_observer: bool,
 }
@@ -53,7 +53,7 @@ pub struct MemberList {
 
 impl MemberList {
     /// An unversioned list of the first servers. `groups` has the voters' weights by group.
-    pub(crate) fn new(voters: usize, observers: usize, groups: &[&[u32]]) -> MemberList {
+    pub fn new(voters: usize, observers: usize, groups: &[&[u32]]) -> MemberList {
         let member =
             |server| (server, Member { ports: Ports::DEFAULT, is_observer: server >= voters });
         let weights = (0..)

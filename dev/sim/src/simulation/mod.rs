@@ -224,9 +224,9 @@ pub fn run(plan: &Plan) -> Report {
     simulation.finish()
 }
 
-/// Runs a plan and returns its unchecked history.
-#[cfg(test)]
-pub(crate) fn history(plan: &Plan) -> History {
+/// Runs a plan and returns its history, for the tests of the checkers.
+#[must_use]
+pub fn unchecked_history(plan: &Plan) -> History {
     let mut simulation = Simulation::new(plan);
     simulation.run_to_end();
     let sessions = simulation.take_histories();

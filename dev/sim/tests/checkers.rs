@@ -1,25 +1,25 @@
 //! Tests of the checkers. Each case corrupts a valid history in one way, and the checkers must
 //! reject it.
+//!
+//! As unit tests, these would compile the whole optimized simulator a second time.
+
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use base::{SessionId, Zxid};
 use session::{Outcome, Reply, RequestId, WatchEvent};
+use sim::checkers::{Violation, check};
+use sim::history::operation::Operation;
+use sim::history::reconfig::{Edit, Reconfig};
+use sim::history::{History, SessionEvent, SessionHistory};
+use sim::{Fault, MemberList, Plan, unchecked_history};
 use wire::{CloseSessionTxn, ErrorCode, EventType, Limits, LogEntry, Stat, Txn, TxnHeader};
-
-use super::{Violation, check};
-use crate::history::operation::Operation;
-use crate::history::reconfig::{Edit, Reconfig};
-use crate::history::{History, SessionEvent, SessionHistory};
-use crate::model::members::MemberList;
-use crate::plan::Plan;
-use crate::plan::fault::Fault;
-use crate::simulation;
 
 /// A valid history without faults that contains every kind of operation.
 fn history() -> History {
-    let history = simulation::history(&Plan { faults: vec![], clients: 4, ..Plan::from_seed(11) });
+    let history = unchecked_history(&Plan { faults: vec![], clients: 4, ..Plan::from_seed(11) });
     assert!(check(&history).expect("a valid history") > 1000);
     history
 }
@@ -363,7 +363,7 @@ fn every_corrupted_history_is_rejected() {
 fn every_corrupted_history_of_reconfigurations_is_rejected() {
     let mut plan = Plan::for_reconfig(1);
     plan.faults.retain(|(_, fault)| matches!(fault, Fault::Operator(_)));
-    let history = simulation::history(&plan);
+    let history = unchecked_history(&plan);
     check(&history).expect("a valid history");
     assert_rejected(&history, RECONFIG_CORRUPTIONS);
 }
