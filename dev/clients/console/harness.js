@@ -53,7 +53,7 @@ function launch() {
   if (options.executablePath) return chromium.launch(options);
   const libraries = fs.readdirSync(`${root}/usr/lib`).flatMap((name) => [name, `${name}/pulseaudio`]);
   const env = { ...process.env, LD_LIBRARY_PATH: libraries.map((name) => `${root}/usr/lib/${name}`).join(":") };
-  return chromium.launch({ ...options, executablePath: `${root}/usr/lib/chromium/chromium`, env });
+  return chromium.launch({ ...options, executablePath: `${root}/usr/lib/chromium/chromium-headless-shell`, env });
 }
 
 /** A browser tab, with the steps that scenarios are written in. */
