@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       full:
-        description: Run `cargo xtask ci --full`.
+        description: Run `cargo xtask ci --full`, and then every set of conditions.
         type: boolean
         default: false
 
@@ -46,6 +46,8 @@ jobs:
         with:
           cache-key: ${{ inputs.full && 'full' || 'usual' }}
       - run: cargo xtask ci --keep-going ${{ inputs.full && '--full' || '' }}
+      - if: inputs.full
+        run: cargo xtask ci --keep-going --full --only conditions
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

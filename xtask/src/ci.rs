@@ -38,8 +38,8 @@ pub struct Options {
     /// Run only what does not need Java: format, tidy, lints and unit.
     #[arg(long, conflicts_with = "only")]
     quick: bool,
-    /// Add more of the same: most seeds, the search for each mutant, every pair of conditions, and
-    /// all versions of Apache ZooKeeper. The suites run the fully optimized binary.
+    /// Add more of the same: most seeds, the search for each mutant, three more sets of
+    /// conditions, and all versions of Apache ZooKeeper. The suites run the fully optimized binary.
     #[arg(long, conflicts_with = "quick")]
     full: bool,
     /// List the steps and suites.

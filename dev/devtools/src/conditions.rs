@@ -30,6 +30,9 @@ const PAIRWISE: [&str; 12] = [
     "threads=8,observer,tls,sasl,audit",
 ];
 
+/// The rows of a sample. They have each role, and three different numbers of threads.
+const SAMPLE_ROWS: usize = 3;
+
 /// The role of the server that the clients connect to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Role {
@@ -153,6 +156,14 @@ impl Conditions {
         PAIRWISE.map(|text| text.parse().expect("the table is valid"))
     }
 
+    /// Three consecutive rows of [`Conditions::pairwise`]. Any four consecutive seeds give all rows.
+    pub fn pairwise_sample(seed: u64) -> Vec<Conditions> {
+        let all = Conditions::pairwise();
+        let samples = all.chunks(SAMPLE_ROWS);
+        let chosen = usize::try_from(seed % samples.len() as u64).unwrap_or_default();
+        samples.skip(chosen).take(1).flatten().copied().collect()
+    }
+
     /// True if `switch` is on.
     pub fn has(self, switch: Switch) -> bool {
         self.switches[switch as usize]
@@ -230,6 +241,16 @@ mod tests {
         let all = pairs((0..ALL).map(Conditions::from_seed));
         let covered = pairs(Conditions::pairwise());
         assert_eq!(Vec::from_iter(all.difference(&covered)), [] as [&(String, String); 0]);
+    }
+
+    #[test]
+    fn four_seeds_sample_the_whole_table_and_each_has_every_role() {
+        let samples: Vec<_> = (4..8).map(Conditions::pairwise_sample).collect();
+
+        assert_eq!(samples.concat(), Conditions::pairwise());
+        for sample in samples {
+            assert_eq!(Vec::from_iter(sample.iter().map(|it| it.role)), Role::ALL);
+        }
     }
 
     #[test]

@@ -29,7 +29,7 @@ const LOWEST_PRIORITY: i32 = 19;
 /// A step while it runs.
 pub(super) struct Job<'a> {
     step: &'static Step,
-    seed: u64,
+    pub(super) seed: u64,
     /// What the suites run under.
     pub(super) conditions: Conditions,
     log: Option<File>,

@@ -17,7 +17,7 @@ use crate::{cargo, fetch, package, platforms, tidy};
 pub(super) const SUITES: &str = "suites";
 
 /// The step that runs some of the suites again under other conditions.
-pub(super) const EVERY_PAIR: &str = "conditions";
+pub(super) const FURTHER_CONDITIONS: &str = "conditions";
 
 /// The tests that the step `simulator` runs, with more seeds than `cargo test`.
 const SIMULATOR_TESTS: &str = "(package(=rookeeper-sim) & kind(test)) | package(=rookeeper-fuzz)";
@@ -213,12 +213,12 @@ pub(super) const STEPS: &[Step] = &[
         ..TESTS
     },
     Step {
-        name: EVERY_PAIR,
-        description: "with --full, the suites of real clients under every pair of conditions",
+        name: FURTHER_CONDITIONS,
+        description: "real clients under three more sets of conditions with --full; all twelve if named",
         lane: Lane::Tests,
         needs: &["fetch", "build-release", "build-tests"],
         requires: tools::SUITES,
-        run: suites::run_under_every_pair,
+        run: suites::run_under_further_conditions,
         ..TESTS
     },
     Step {

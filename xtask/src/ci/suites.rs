@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::job::Job;
 use super::nextest::{self, Run};
-use super::steps::{EVERY_PAIR, binary_under_test};
+use super::steps::{FURTHER_CONDITIONS, binary_under_test};
 use super::test_tree::{self, SLOW_PROGRAM};
 use crate::conditions::Conditions;
 use crate::workspace::BIN;
@@ -51,18 +51,24 @@ pub(super) fn run(job: &mut Job) -> Result<()> {
     nextest::run(job, &runs)
 }
 
-/// Runs the clients under every pair of conditions, and the long tests with each number of threads.
-pub(super) fn run_under_every_pair(job: &mut Job) -> Result<()> {
-    if !job.options.full && !job.options.only.iter().any(|name| name == EVERY_PAIR) {
+/// Runs the clients under further conditions, and the long tests with each number of threads among
+/// them. `--full` takes the seed's sample, and `--only conditions` every pair.
+pub(super) fn run_under_further_conditions(job: &mut Job) -> Result<()> {
+    let sets = if job.options.only.iter().any(|name| name == FURTHER_CONDITIONS) {
+        Conditions::pairwise().to_vec()
+    } else if job.options.full {
+        Conditions::pairwise_sample(job.seed)
+    } else {
         job.print("skipped; it needs --full");
         return Ok(());
-    }
+    };
+
     let client_tests = any_of(CLIENT_SUITES, &[LIBRARY_TESTS])?;
     let long_tests = any_of(LONG_SUITES, &[LONG_TEST])?;
 
     let mut all = Vec::new();
     let mut thread_counts = Vec::new();
-    for conditions in Conditions::pairwise() {
+    for conditions in sets {
         let mut filter = client_tests.clone();
         if !thread_counts.contains(&conditions.threads) {
             thread_counts.push(conditions.threads);
