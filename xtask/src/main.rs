@@ -52,19 +52,12 @@ enum Command {
 
 #[derive(Subcommand)]
 enum ReleaseCheck {
-    /// Compare the API of the client and the recipes with each release.
-    Semver {
-        /// Check only this release.
-        #[arg(long, value_name = "COMMIT", value_parser = release::RELEASES)]
-        release: Option<String>,
-    },
-    /// Upgrade an ensemble of each release member by member under load, then downgrade it.
+    /// Compare the API of the client and the recipes with the last release.
+    Semver,
+    /// Upgrade an ensemble of the last release member by member under load, then downgrade it.
     Upgrade {
-        /// Check only this release.
-        #[arg(long, value_name = "COMMIT", value_parser = release::RELEASES)]
-        release: Option<String>,
         /// Use this binary of that release instead of building it.
-        #[arg(long, value_name = "PATH", requires = "release")]
+        #[arg(long, value_name = "PATH")]
         old_binary: Option<PathBuf>,
     },
     /// Install the binary from the packages and from git, and check its build settings.
@@ -105,11 +98,9 @@ fn run(command: Command) -> Result<()> {
         Command::Bench(forwarded) => bench::run_bench(&forwarded.arguments),
         Command::Sim(forwarded) => bench::run_sim(&forwarded.arguments),
         Command::Fuzz { target, minutes } => fuzz::run_target(&target, minutes),
-        Command::ReleaseCheck(ReleaseCheck::Semver { release }) => {
-            release::check_semver(release.as_deref())
-        }
-        Command::ReleaseCheck(ReleaseCheck::Upgrade { release, old_binary }) => {
-            release::check_upgrade(release.as_deref(), old_binary.as_deref())
+        Command::ReleaseCheck(ReleaseCheck::Semver) => release::check_semver(),
+        Command::ReleaseCheck(ReleaseCheck::Upgrade { old_binary }) => {
+            release::check_upgrade(old_binary.as_deref())
         }
         Command::ReleaseCheck(ReleaseCheck::Deploy) => release::check_deployments(),
         Command::ReleaseCheck(ReleaseCheck::Platforms) => platforms::check(),

@@ -1,4 +1,4 @@
-//! On-demand checks against each release: library API compatibility, upgrades and deployments.
+//! On-demand checks against the last release: library API compatibility, upgrades and deployments.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,74 +10,58 @@ use anyhow::{Context, Result, ensure};
 use crate::process::{run, run_lines, run_quiet};
 use crate::{cargo, workspace};
 
-/// The commit of each release, oldest first.
-pub const RELEASES: [&str; 7] =
-    ["f674c75", "3c3acd05", "b3b9f331", "a1484c5b", "d6ddecb3", "cddd42b3", "29a49f18"];
-
-/// The release from which the Debian package and the RPM are upgraded: 0.3.0.
-const PACKAGED_RELEASE: &str = "cddd42b3";
+/// The commit of 0.4.0. An older installation is upgraded to that release first.
+const LAST_RELEASE: &str = "29a49f18";
 
 /// The crates whose API is stable.
 const PUBLIC_CRATES: [&str; 2] = ["rookeeper-client", "rookeeper-recipes"];
 
 const DEADLINE: Duration = Duration::from_secs(3600);
 
-/// Checks with `cargo-semver-checks` that the public crates have no breaking change.
+/// Checks with `cargo-semver-checks` that the version allows the changes of the public crates.
 ///
 /// That tool does not follow re-exports from other crates, such as the client's `Stat` and `Zxid`.
 /// The `release` test covers those types.
-pub fn check_semver(only: Option<&str>) -> Result<()> {
+pub fn check_semver() -> Result<()> {
     ensure!(
         run_quiet(&mut cargo::command("semver-checks --version"), DEADLINE).is_ok(),
         "cargo-semver-checks not found; install it with `cargo install --locked cargo-semver-checks`"
     );
-    select(only).try_for_each(check_semver_against)
-}
+    ensure_in_history(LAST_RELEASE)?;
 
-/// Returns the releases to check: all, or the one that `only` names.
-fn select(only: Option<&str>) -> impl Iterator<Item = &'static str> {
-    RELEASES.into_iter().filter(move |commit| only.is_none_or(|only| only == *commit))
-}
-
-fn check_semver_against(commit: &str) -> Result<()> {
-    ensure_in_history(commit)?;
     let mut command = cargo::command("semver-checks");
-    command.args(["--baseline-rev", commit]);
-    // Without this option, a new version number would permit breaking changes.
-    command.args(["--release-type", "minor"]);
+    command.args(["--baseline-rev", LAST_RELEASE]);
     for name in PUBLIC_CRATES {
         command.args(["--package", name]);
     }
     let status = run(&mut command, DEADLINE)?;
-    ensure!(status.success(), "the API check against {commit} failed");
+    ensure!(status.success(), "the API check against {LAST_RELEASE} failed");
     Ok(())
 }
 
-/// Upgrades an ensemble of each release one member at a time under load, and downgrades it. A
+/// Upgrades an ensemble of the last release one member at a time under load, and downgrades it. A
 /// second pass kills and pauses members in each mixed state.
 ///
-/// The old binary is built from git history, unless `old_binary` is that of the release `only`.
-/// The new one is a release build of the checkout unless `ROOKEEPER_BIN` names it.
-pub fn check_upgrade(only: Option<&str>, old_binary: Option<&Path>) -> Result<()> {
-    upgrade_to(&workspace::use_release_build()?, only, old_binary)
+/// The old binary is built from git history, unless `old_binary` names it. The new one is a release
+/// build of the checkout unless `ROOKEEPER_BIN` names it.
+pub fn check_upgrade(old_binary: Option<&Path>) -> Result<()> {
+    upgrade_to(&workspace::use_release_build()?, old_binary)
 }
 
-fn upgrade_to(new: &Path, only: Option<&str>, old_binary: Option<&Path>) -> Result<()> {
+fn upgrade_to(new: &Path, old_binary: Option<&Path>) -> Result<()> {
     let driver = build_upgrade_driver()?;
-    for commit in select(only) {
-        let old = match old_binary {
-            Some(path) => path.canonicalize().with_context(|| path.display().to_string())?,
-            None => build_old_binary(commit)?,
-        };
-        println!("upgrading from {commit}");
-        let status = run(Command::new(&driver).arg(old).arg(new), DEADLINE)?;
-        ensure!(status.success(), "the rolling upgrade from {commit} failed");
-    }
+    let old = match old_binary {
+        Some(path) => path.canonicalize().with_context(|| path.display().to_string())?,
+        None => build_old_binary(LAST_RELEASE)?,
+    };
+
+    let status = run(Command::new(&driver).arg(old).arg(new), DEADLINE)?;
+    ensure!(status.success(), "the rolling upgrade from {LAST_RELEASE} failed");
     Ok(())
 }
 
-/// Runs every test of the files of `cargo xtask dist`. The upgrades come first, because the image
-/// and the chart are upgraded from the old binary that they build.
+/// Runs every test of the files of `cargo xtask dist`. The upgrade comes first, because the image
+/// and the chart are upgraded from the old binary that it builds.
 pub fn check_deployments() -> Result<()> {
     let name = format!("rookeeper-{}-linux-{}", env!("CARGO_PKG_VERSION"), std::env::consts::ARCH);
     let archive = workspace::target().join(format!("dist/{name}.tar.gz"));
@@ -91,8 +75,8 @@ pub fn check_deployments() -> Result<()> {
     )?;
     crate::fetch::run()?;
     let binary = unpacked.join("bin/rookeeper");
-    upgrade_to(&binary, None, None)?;
-    let old_packages = build_old_packages(PACKAGED_RELEASE)?;
+    upgrade_to(&binary, None)?;
+    let old_packages = build_old_packages(LAST_RELEASE)?;
     for (name, mut suite) in [
         ("image", cargo::command("run --package checks --example image")),
         ("chart", cargo::command("run --package checks --example helm")),

@@ -1,5 +1,5 @@
 # shellcheck shell=bash source-path=SCRIPTDIR
-# The upgrade of an earlier release's Debian package, and the way back.
+# The upgrade of the last release's Debian package, and the way back.
 # shellcheck source=common.sh
 . /test/common.sh
 

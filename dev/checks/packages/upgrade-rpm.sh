@@ -1,5 +1,5 @@
 # shellcheck shell=bash source-path=SCRIPTDIR
-# The upgrade of an earlier release's RPM, and the way back.
+# The upgrade of the last release's RPM, and the way back.
 # shellcheck source=common.sh
 . /test/common.sh
 

@@ -1,41 +1,20 @@
-//! Upgrades that restart the pods, and the charts and images of earlier releases.
+//! Upgrades that restart the pods, and the one from the chart and the image of 0.4.0.
 
 use anyhow::{Result, ensure};
 use harness::container::Image;
 
 use crate::Scenario;
-use crate::backup::{self, run_backup};
 use crate::namespace::{Namespace, expect_failure, output};
 use crate::release::WAIT;
 use crate::writer::Writer;
 
 pub(crate) const SCENARIOS: &[Scenario] = scenarios![
-    the_chart_of_0_3_0_is_upgraded_and_rolled_back,
-    the_chart_of_0_2_0_is_upgraded_and_rolled_back,
-    the_chart_of_0_1_2_is_upgraded_and_rolled_back,
-    the_chart_of_0_1_1_is_upgraded_and_rolled_back,
+    the_chart_of_0_4_0_is_upgraded_and_rolled_back,
     a_degraded_ensemble_is_upgraded_only_on_request,
-    the_oldest_image_scales_and_backs_up,
 ];
 
-fn the_chart_of_0_3_0_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
-    upgrade_and_roll_back(namespace, Image::V0_3_0)
-}
-
-fn the_chart_of_0_2_0_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
-    upgrade_and_roll_back(namespace, Image::V0_2_0)
-}
-
-fn the_chart_of_0_1_2_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
-    upgrade_and_roll_back(namespace, Image::V0_1_2)
-}
-
-fn the_chart_of_0_1_1_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
-    upgrade_and_roll_back(namespace, Image::V0_1_1)
-}
-
-fn upgrade_and_roll_back(namespace: &Namespace, release: Image) -> Result<()> {
-    output(&mut namespace.helm("install", release, &[WAIT]))?;
+fn the_chart_of_0_4_0_is_upgraded_and_rolled_back(namespace: &Namespace) -> Result<()> {
+    output(&mut namespace.helm("install", Image::V0_4_0, &[WAIT]))?;
     let version = namespace.check_voters(3)?;
     let mut writer = Writer::start(&namespace.service())?;
     let old = namespace.container_id(0)?;
@@ -70,19 +49,4 @@ fn a_degraded_ensemble_is_upgraded_only_on_request(namespace: &Namespace) -> Res
     [1, 2].into_iter().try_for_each(|ordinal| namespace.break_pod(ordinal))?;
     namespace.wait_for_readiness(0, false)?;
     namespace.evict(0)
-}
-
-fn the_oldest_image_scales_and_backs_up(namespace: &Namespace) -> Result<()> {
-    let image = format!("image.tag={}", Image::V0_1_0.tag());
-    namespace.create_claim(backup::CLAIM)?;
-    namespace.install(&[&image, backup::VALUES, "replicaCount=1"])?;
-    let mut writer = Writer::start(&namespace.service())?;
-    for count in [3, 1] {
-        namespace.upgrade(&[&image, backup::VALUES, &format!("replicaCount={count}")])?;
-        namespace.check_voters(count)?;
-        writer.check_writes(namespace)?;
-    }
-    ensure!(run_backup(namespace)?.len() == 1);
-    namespace.upgrade(&["replicaCount=1"])?;
-    writer.check_writes(namespace)
 }

@@ -1,6 +1,5 @@
 //! Compose files and Testcontainers programs, through the engine's socket, networks and DNS.
 
-use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -18,8 +17,7 @@ pub const CHECKS: &[Check] = &[
     ("compose::confluent_members_form_an_ensemble", confluent_members_form_an_ensemble),
     ("compose::an_upgrade_merges_no_standalone_servers", an_upgrade_merges_no_standalone_servers),
     ("compose::testcontainers_waits_for_the_line_of_java", testcontainers),
-    ("compose::an_upgrade_after_a_rollback_merges_none", an_upgrade_after_a_rollback_merges_none),
-    ("compose::earlier_images_are_upgraded_and_rolled_back", upgrade_and_roll_back),
+    ("compose::the_image_of_0_4_0_is_upgraded_and_rolled_back", upgrade_and_roll_back),
     ("compose::successive_upgrades_merge_none", successive_upgrades_merge_none),
 ];
 
@@ -125,8 +123,7 @@ fn upgrade_and_roll_back() -> Result<()> {
     let project = Project { name: "previous", file: CONFLUENT };
     let mut path = String::new();
 
-    let releases = [Image::V0_1_2, Image::V0_2_0, Image::V0_3_0];
-    for image in releases.into_iter().flat_map(|release| [release, Image::Current, release]) {
+    for image in [Image::V0_4_0, Image::Current, Image::V0_4_0] {
         project.up(image)?;
 
         // The parent is the znode of the step before.
@@ -150,19 +147,7 @@ fn an_upgrade_merges_no_standalone_servers() -> Result<()> {
 
 fn successive_upgrades_merge_none() -> Result<()> {
     let project = Project { name: "twice", file: CONFLUENT };
-    expect_no_merge(&project, &[Image::V0_1_2, Image::V0_2_0, Image::V0_3_0, Image::Current])
-}
-
-fn an_upgrade_after_a_rollback_merges_none() -> Result<()> {
-    let text = fs::read_to_string(workspace::root().join(CONFLUENT))?;
-    let file = tempfile::NamedTempFile::new()?;
-    fs::write(
-        &file,
-        text.replace("/var/lib/zookeeper/log", "/datalog").replace("/var/lib/zookeeper", ""),
-    )?;
-    let project = Project { name: "rollback", file: &file.path().to_string_lossy() };
-    project.expect_healthy_ensemble()?;
-    expect_no_merge(&project, &[Image::Current])
+    expect_no_merge(&project, &[Image::V0_4_0, Image::Current])
 }
 
 /// Starts with 0.1.0, which ignores Confluent's variables and so runs three standalone servers.

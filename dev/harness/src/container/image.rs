@@ -16,34 +16,24 @@ const ARCHIVE: &str = "ROOKEEPER_ARCHIVE";
 const IN_ENGINE: &str = "ROOKEEPER_IN_ENGINE";
 
 /// The images of earlier releases, with their commits.
-pub(super) const RELEASES: [(Image, &str); 5] = [
-    (Image::V0_1_0, "3c3acd05"),
-    (Image::V0_1_1, "b3b9f331"),
-    (Image::V0_1_2, "a1484c5b"),
-    (Image::V0_2_0, "d6ddecb3"),
-    (Image::V0_3_0, "cddd42b3"),
-];
+pub(super) const RELEASES: [(Image, &str); 2] =
+    [(Image::V0_1_0, "3c3acd05"), (Image::V0_4_0, "29a49f18")];
 
 const DEADLINE: Duration = Duration::from_secs(300);
 
 /// An image in the engine.
 ///
-/// That of a release has the release's Dockerfile and scripts. It has the release's binary once
-/// `cargo xtask release-check upgrade` has built it, and until then the one under test.
+/// That of a release has the release's Dockerfile and scripts. It has the release's binary if that
+/// is in `.cache/releases/COMMIT`, where `cargo xtask release-check` builds it, and otherwise the
+/// one under test.
 #[derive(Clone, Copy, Debug)]
 pub enum Image {
     /// The checkout's, with the binary under test or the archive in `ROOKEEPER_ARCHIVE`.
     Current,
-    /// Release 0.1.0.
+    /// Release 0.1.0, which ignored Confluent's variables. Its data must keep its mode (C-202).
     V0_1_0,
-    /// Release 0.1.1.
-    V0_1_1,
-    /// Release 0.1.2.
-    V0_1_2,
-    /// Release 0.2.0.
-    V0_2_0,
-    /// Release 0.3.0.
-    V0_3_0,
+    /// Release 0.4.0, from which a rolling upgrade must work.
+    V0_4_0,
 }
 
 impl Image {
@@ -53,10 +43,7 @@ impl Image {
         match self {
             Image::Current => "rookeeper:local",
             Image::V0_1_0 => "rookeeper:0.1.0",
-            Image::V0_1_1 => "rookeeper:0.1.1",
-            Image::V0_1_2 => "rookeeper:0.1.2",
-            Image::V0_2_0 => "rookeeper:0.2.0",
-            Image::V0_3_0 => "rookeeper:0.3.0",
+            Image::V0_4_0 => "rookeeper:0.4.0",
         }
     }
 
