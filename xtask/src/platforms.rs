@@ -40,7 +40,7 @@ pub(crate) fn cross(subcommand: &str, triple: &str) -> Result<Command> {
     let python = python()?;
     let mut cargo = Command::new(python.with_file_name("cargo-zigbuild"));
     cargo.current_dir(root()).env("CARGO_ZIGBUILD_PYTHON_PATH", python);
-    cargo.args(subcommand.split(' ')).args(["--locked", "--profile=quick", "--target", triple]);
+    cargo.args(subcommand.split(' ')).args(["--locked", "--target", triple]);
     cargo.env("CARGO_TARGET_DIR", folder());
     Ok(cargo)
 }
@@ -63,11 +63,9 @@ fn run_suites(binary: &Path, selection: &str) -> Result<()> {
 pub fn check() -> Result<()> {
     ensure!(fetch::is_on_path("wine"), "wine is missing; run apt-get install wine wine64");
     run(&mut cross("build --bin rookeeper", MACOS)?)?;
-    let mut build = cargo::command(
-        "build --locked --profile=quick --bin rookeeper --features platform/portable",
-    );
+    let mut build = cargo::command("build --locked --bin rookeeper --features platform/portable");
     run(build.env("CARGO_TARGET_DIR", folder()))?;
-    let portable = folder().join("quick/rookeeper");
+    let portable = folder().join("debug/rookeeper");
     run_suites(&portable, "portable,disk/crash,ensemble/history")?;
     run_suites(&portable, "commands/recipes --test child_processes")?;
     run_suites(&portable, "local_ensemble")?;
@@ -77,7 +75,7 @@ pub fn check() -> Result<()> {
     run(test.env("CARGO_TARGET_X86_64_PC_WINDOWS_GNU_RUNNER", &wine).env_remove(BIN))?;
     let windows = write_script(
         "rookeeper",
-        &format!(r#""$here/wine" "$here/{WINDOWS}/quick/rookeeper.exe""#),
+        &format!(r#""$here/wine" "$here/{WINDOWS}/debug/rookeeper.exe""#),
     )?;
     run_suites(&windows, "clients/kazoo")?;
     run(&mut cargo::test_build("build --example wine"))?;
