@@ -1,145 +1,216 @@
-//! Programs written against a release's client and recipes still compile and run.
+//! The parts of the libraries' API that no example uses, or that `cargo-semver-checks` cannot see:
+//! the types that the client re-exports from internal crates, and the traits of other crates.
 
-use anyhow::Result;
+use std::fmt::{Debug, Display};
+use std::hash::Hash;
+use std::ops::Deref;
+use std::time::Duration;
+
+use anyhow::{Result, bail};
+use futures_util::Stream;
+use rookeeper_client::{
+    Acl, AddressError, Client, ClientBuilder, ErrorCode, Id, PathError, Perms, Security, Server,
+    SessionId, Stat, Status, StatusWatch, Transient, Zxid, validate_path,
+};
+use rookeeper_recipes::{
+    Change, Changes, Error, InstanceChange, InstanceChanges, LeaderSelector, LockGuard, LockKind,
+    MemberChange, Monitor, MultiLockGuard, Role, Roles, Sessions, Settings, SettingsWatch, Shard,
+    Shards,
+};
 
 use crate::release::{TIMEOUT, start_server};
 
-/// Runs `example` against a new server, whose address it receives.
-fn run<T>(example: impl AsyncFnOnce(&str) -> Result<T>) -> Result<T> {
+/// Runs `program` against a new server, whose address it receives.
+fn run<T>(program: impl AsyncFnOnce(&str) -> Result<T>) -> Result<T> {
     let server = start_server()?;
     let address = server.addr().to_string();
     let runtime = tokio::runtime::Runtime::new()?;
-    runtime.block_on(async { tokio::time::timeout(TIMEOUT, example(&address)).await? })
+    runtime.block_on(async { tokio::time::timeout(TIMEOUT, program(&address)).await? })
 }
 
-/// Defines the tests of a release's examples, inside a module whose path is its `api` folder.
-macro_rules! example_tests {
-    ($($recipe:ident)*) => {
-        use anyhow::{Error, Result, ensure};
-        use rookeeper_client::Client;
-        use rookeeper_recipes::Sessions;
+fn assert_value<T: Clone + Debug + Eq + Send + Sync>() {}
+fn assert_key<T: Copy + Debug + Display + Ord + Hash + Send + Sync>() {}
 
-        use super::run;
+#[test]
+fn ids() {
+    assert_key::<Zxid>();
+    assert_key::<SessionId>();
+    let zxid = Zxid(0x2_0000_0005);
+    assert_eq!((zxid.epoch().0, zxid.counter()), (2_u32, 5_u32));
+    assert!(zxid.next().follows(zxid));
+    assert_eq!([Zxid::ZERO, Zxid::NONE, Zxid::default()].map(|zxid| zxid.0), [0_i64, -1, 0]);
+    assert_eq!([SessionId::NONE, SessionId::default()], [SessionId(0_i64); 2]);
+}
 
-        #[test]
-        fn client_configuration() -> Result<()> {
-            let seen =
-                run(async |at| client::configuration::run(at).await.map_err(Error::from_boxed))?;
-            assert_eq!(seen.last().unwrap(), "colour=red");
-            Ok(())
-        }
-
-        #[test]
-        fn client_lock() -> Result<()> {
-            let turns = run(async |at| client::lock::run(at).await.map_err(Error::from_boxed))?;
-            assert_eq!(turns, 20);
-            Ok(())
-        }
-
-        #[test]
-        fn client_servers() -> Result<()> {
-            let seen = run(async |at| client::servers::run(at).await.map_err(Error::from_boxed))?;
-            assert_eq!(seen, ["10.0.0.1:80", "10.0.0.2:80", "10.0.0.3:80"]);
-            Ok(())
-        }
-
-        fn run_recipe(name: &str) -> Result<()> {
-            run(async |address| {
-                let sessions = Sessions::open(Client::connect(address)).await?;
-                ensure!(recipes::run(name, sessions).await?, "no example named {name}");
-                Ok(())
-            })
-        }
-
-        $(#[test]
-        fn $recipe() -> Result<()> {
-            run_recipe(stringify!($recipe))
-        })*
-
-        #[test]
-        fn every_recipe_example_has_a_test() {
-            assert_eq!(recipes::NAMES, [$(stringify!($recipe)),*]);
-        }
+#[test]
+fn stat() {
+    assert_value::<Stat>();
+    let stat = Stat {
+        czxid: Zxid(0),
+        mzxid: Zxid(0),
+        ctime: 0_i64,
+        mtime: 0_i64,
+        version: 0_i32,
+        cversion: 0_i32,
+        aversion: 0_i32,
+        ephemeral_owner: 0_i64,
+        data_length: 0_i32,
+        num_children: 0_i32,
+        pzxid: Zxid(0),
     };
+    assert_eq!([stat, stat], [Stat::default(); 2]);
 }
 
-#[path = "fixtures/f674c75/api"]
-mod commit_f674c75 {
-    #[rustfmt::skip]
-    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
-    mod client {
-        pub mod configuration;
-        pub mod lock;
-        pub mod servers;
-    }
-
-    #[rustfmt::skip]
-    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
-    #[path = "recipes/main.rs"]
-    mod recipes;
-
-    #[rustfmt::skip]
-    #[allow(deprecated, clippy::all, reason = "written against the release")]
-    mod reexports;
-
-    example_tests! {
-        acquire_all barrier cache configuration counter double_barrier jobs leader_latch
-        leader_selector member monitor mutex names numbers persistent_node queue read_write_lock
-        semaphore services shared_value shards ttl_node
-    }
+#[test]
+fn acl() {
+    assert_value::<Acl<'static>>();
+    assert_value::<Id<'static>>();
+    let perms = [Perms::READ, Perms::WRITE, Perms::CREATE, Perms::DELETE, Perms::ADMIN, Perms::ALL];
+    assert_eq!(perms, [1_i32, 2, 4, 8, 16, 31]);
+    let id = Id::new("world", String::from("anyone")).into_owned();
+    assert_eq!((id.scheme(), id.name()), ("world", "anyone"));
+    assert_eq!(id, Id { scheme: Some("world".into()), id: Some("anyone".into()) });
+    assert_eq!(Acl { perms: Perms::ALL, id }.into_owned(), Acl::world(Perms::ALL));
 }
 
-#[path = "fixtures/3c3acd05/api"]
-mod commit_3c3acd05 {
-    #[rustfmt::skip]
-    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
-    mod client {
-        pub mod configuration;
-        pub mod lock;
-        pub mod servers;
-    }
-
-    #[rustfmt::skip]
-    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
-    #[path = "recipes/main.rs"]
-    mod recipes;
-
-    example_tests! {
-        acquire_all barrier cache configuration counter double_barrier jobs leader_latch
-        leader_selector member monitor mutex names numbers persistent_node queue read_write_lock
-        semaphore services shared_value shards ttl_node
-    }
+#[test]
+fn paths() {
+    assert_value::<PathError>();
+    assert_eq!(validate_path("/a"), Ok(()));
+    assert_eq!(validate_path(""), Err(PathError::Empty));
+    assert_eq!(validate_path("a"), Err(PathError::NotAbsolute));
+    assert_eq!(validate_path("/a/"), Err(PathError::TrailingSlash));
+    let Err(error @ PathError::At { reason, index }) = validate_path("//a") else { panic!() };
+    assert!(index == 1_usize && error.to_string().contains(reason));
 }
 
-#[path = "fixtures/d6ddecb3/api"]
-mod commit_d6ddecb3 {
-    #[rustfmt::skip]
-    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
-    mod client {
-        pub mod configuration;
-        pub mod lock;
-        pub mod servers;
-    }
-
-    #[rustfmt::skip]
-    #[allow(deprecated, dead_code, clippy::all, reason = "frozen copies of released code")]
-    #[path = "recipes/main.rs"]
-    mod recipes;
-
-    #[rustfmt::skip]
-    #[allow(deprecated, clippy::all, reason = "written against the release")]
-    mod traits;
-
-    example_tests! {
-        barrier cache configuration counter double_barrier jobs leader_latch leader_selector
-        member monitor multi_lock mutex names numbers persistent_node queue read_write_lock
-        semaphore services shared_value shards ttl_node
+#[test]
+fn error_codes() {
+    assert_key::<ErrorCode>();
+    let _: &dyn std::error::Error = &ErrorCode::NoNode;
+    assert_eq!(ErrorCode::NoNode.name(), "NoNode");
+    for (error, code) in [
+        (ErrorCode::SystemError, -1),
+        (ErrorCode::RuntimeInconsistency, -2),
+        (ErrorCode::DataInconsistency, -3),
+        (ErrorCode::ConnectionLoss, -4),
+        (ErrorCode::MarshallingError, -5),
+        (ErrorCode::Unimplemented, -6),
+        (ErrorCode::OperationTimeout, -7),
+        (ErrorCode::BadArguments, -8),
+        (ErrorCode::UnknownSession, -12),
+        (ErrorCode::NewConfigNoQuorum, -13),
+        (ErrorCode::ReconfigInProgress, -14),
+        (ErrorCode::ApiError, -100),
+        (ErrorCode::NoNode, -101),
+        (ErrorCode::NoAuth, -102),
+        (ErrorCode::BadVersion, -103),
+        (ErrorCode::NoChildrenForEphemerals, -108),
+        (ErrorCode::NodeExists, -110),
+        (ErrorCode::NotEmpty, -111),
+        (ErrorCode::SessionExpired, -112),
+        (ErrorCode::InvalidCallback, -113),
+        (ErrorCode::InvalidAcl, -114),
+        (ErrorCode::AuthFailed, -115),
+        (ErrorCode::SessionMoved, -118),
+        (ErrorCode::NotReadOnly, -119),
+        (ErrorCode::EphemeralOnLocalSession, -120),
+        (ErrorCode::NoWatcher, -121),
+        (ErrorCode::RequestTimeout, -122),
+        (ErrorCode::ReconfigDisabled, -123),
+        (ErrorCode::SessionClosedRequireSaslAuth, -124),
+        (ErrorCode::QuotaExceeded, -125),
+        (ErrorCode::ThrottledOp, -127),
+    ] {
+        assert_eq!((error.code(), ErrorCode::from_code(code)), (code, Some(error)));
     }
 }
 
-#[path = "fixtures/29a49f18/api"]
-mod commit_29a49f18 {
-    #[rustfmt::skip]
-    #[allow(deprecated, clippy::all, reason = "written against the release")]
-    mod additions;
+fn assert_stream<S: Stream<Item = T>, T>() {}
+fn assert_transient<E: Transient>() {}
+fn assert_guards<G: Deref<Target = [LockGuard]>>() {}
+
+#[test]
+fn traits_stay_implemented() {
+    assert_stream::<StatusWatch, Status>();
+    assert_stream::<Changes, Change>();
+    assert_stream::<InstanceChanges, InstanceChange>();
+    assert_stream::<Monitor, MemberChange>();
+    assert_stream::<Roles, Result<Role, Error>>();
+    assert_stream::<SettingsWatch, Result<Settings, Error>>();
+    assert_stream::<Shards, Shard>();
+
+    assert_transient::<Error>();
+    assert_guards::<MultiLockGuard>();
+}
+
+/// No test here sends a DNS query.
+#[test]
+fn srv_names_are_connect_strings() -> Result<()> {
+    let builder: ClientBuilder = Client::connect("dns-srv://_zookeeper._tcp.example/app")
+        .srv_refresh_interval(Duration::from_secs(30));
+    assert!(builder.servers()?.is_empty());
+
+    let found: Vec<Server> = Client::connect("127.0.0.1:1,127.0.0.1:2").find_servers()?;
+    assert_eq!(found.len(), 2);
+
+    let invalid = Client::connect("dns-srv://example:1").find_servers();
+    assert_eq!(invalid, Err(AddressError::SrvName("example:1".to_owned())));
+    Ok(())
+}
+
+#[test]
+fn srv_errors_have_their_fields() {
+    fn name_of(error: AddressError) -> Option<String> {
+        match error {
+            AddressError::NoSrvRecords(name) => Some(name),
+            AddressError::SrvLookup { name, reason, .. } => Some(name + reason.as_str()),
+            _ => None,
+        }
+    }
+
+    let error = AddressError::NoSrvRecords("example".to_owned());
+    assert_eq!(name_of(error).as_deref(), Some("example"));
+}
+
+#[test]
+fn dns_properties_are_read() -> Result<()> {
+    let security = Security::from_properties([
+        ("zookeeper.shuffleDnsResponse", "false"),
+        ("zookeeper.hostProvider.dnsSrvRefreshIntervalSeconds", "30"),
+    ])?;
+    assert!(security.unused_properties().is_empty());
+    Ok(())
+}
+
+#[test]
+fn the_name_of_a_child_shows_its_lock_kind() {
+    fn assert_traits<T: Copy + Eq + Debug + Display + Send + Sync>() {}
+    assert_traits::<LockKind>();
+
+    for (name, kind) in [
+        ("_c_1-lock-0000000007", Some(LockKind::Mutex)),
+        ("_c_1-__READ__0000000007", Some(LockKind::ReadWrite)),
+        ("leases", Some(LockKind::Semaphore)),
+        ("_c_1-latch-0000000007", Some(LockKind::Latch)),
+        ("x__lock__0000000007", Some(LockKind::KazooLock)),
+        ("0123456789abcdef0123456789abcdef", Some(LockKind::KazooSemaphore)),
+        ("other", None),
+    ] {
+        assert_eq!(LockKind::of_child(name), kind, "{name}");
+    }
+}
+
+#[test]
+fn a_selector_can_have_the_layout_of_a_latch() -> Result<()> {
+    run(async |address| {
+        let client = Client::connect(address).await?;
+        let sessions = Sessions::open(Client::connect(address)).await?;
+        let selector = LeaderSelector::new(&sessions, "/election", "first").latch_layout();
+
+        let children = selector.lead(|_office| client.children("/election")).await??;
+        let [name] = children.names.as_slice() else { bail!("the candidates are {children:?}") };
+        assert_eq!(LockKind::of_child(name), Some(LockKind::Latch));
+        Ok(())
+    })
 }

@@ -1,4 +1,4 @@
-//! A release's configuration keys are still recognized.
+//! The documented configuration keys are recognized.
 //!
 //! The server accepts an unknown key with a warning that names it. So a key counts as recognized
 //! if the server starts and no warning names it; a made-up key proves that the check can fail.
@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use harness::{Kind, Server, Settings, ports, release};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::release::{RELEASES, fixtures};
+use crate::release::documented;
 
 const UNKNOWN_KEY: &str = "madeUpKey";
 
@@ -38,16 +38,16 @@ enum KeySource {
 
 #[test]
 fn keys_in_zoo_cfg() -> Result<()> {
-    RELEASES.into_iter().try_for_each(|it| check_keys(it, KeySource::File).context(it))
+    check_keys(KeySource::File)
 }
 
 #[test]
 fn keys_as_system_properties() -> Result<()> {
-    RELEASES.into_iter().try_for_each(|it| check_keys(it, KeySource::CommandLine).context(it))
+    check_keys(KeySource::CommandLine)
 }
 
-fn check_keys(release: &str, source: KeySource) -> Result<()> {
-    let mut keys: Keys = toml::from_str(&fs::read_to_string(fixtures(release).join("keys.toml"))?)?;
+fn check_keys(source: KeySource) -> Result<()> {
+    let mut keys: Keys = toml::from_str(&fs::read_to_string(documented().join("keys.toml"))?)?;
     keys.property.insert(UNKNOWN_KEY.to_owned(), "1".to_owned());
     let folder = tempfile::tempdir()?;
     let mut settings = Settings { lines: Vec::new(), ..Settings::new(folder.path()) };

@@ -1,6 +1,8 @@
-//! The release promises: programs written against a release keep working, and its data opens.
+//! The release promises: a program that follows the user docs keeps working, and the data of every
+//! release opens.
 //!
-//! `fixtures/README.md` describes the fixtures. Set `ROOKEEPER_BIN` to test another binary.
+//! `documented/README.md` describes the programs, and `fixtures/README.md` the data. Set
+//! `ROOKEEPER_BIN` to test another binary.
 
 mod api;
 mod cli;
@@ -42,6 +44,11 @@ use fixture_tests;
 /// Returns the fixture folder of a release.
 fn fixtures(release: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/release/fixtures").join(release)
+}
+
+/// Returns the folder of the commands, keys and chart values that the user docs show.
+fn documented() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/release/documented")
 }
 
 /// Fails unless `folder` holds exactly the entries in `names`, ignoring extensions.

@@ -72,7 +72,6 @@ mod address;
 mod client;
 mod connect;
 mod connect_failure;
-mod deprecated;
 mod driver;
 mod ensemble;
 mod error;
@@ -120,6 +119,3 @@ pub mod admin {
 
     pub use crate::operations::AdminReply;
 }
-
-#[allow(deprecated, reason = "exports the old names")]
-pub use deprecated::{Connect, Done, Failure, Pending};

@@ -73,8 +73,6 @@ mod values;
 
 mod naming;
 
-mod deprecated;
-
 pub use cache::{Cache, Change, Changes, Entry};
 pub use configuration::{Configuration, SettingChange, Settings, SettingsWatch};
 pub use discovery::{
@@ -102,6 +100,3 @@ pub use queue::{ById, ByPriority, Delayed, Fifo, Kazoo, Order, Plain, Queue, Que
 pub use sessions::Sessions;
 pub use values::counter::{Counter, IdAllocator};
 pub use values::shared::SharedValue;
-
-#[allow(deprecated, reason = "exports the old names")]
-pub use deprecated::{Arrival, ByDue, Held, Inside, Numbers, Report, Taken, Writing, acquire_all};

@@ -78,7 +78,7 @@ pub(crate) enum Command {
 }))]
 #[command(mut_arg("timeout", |arg| {
     let arg = arg.help("Seconds to wait for a response before the run fails");
-    arg.alias("patience").default_value("10").value_parser(duration::parse)
+    arg.default_value("10").value_parser(duration::parse)
 }))]
 pub(crate) struct Servers {
     #[command(flatten)]

@@ -76,7 +76,7 @@ fn a_service_is_registered_while_its_command_runs() -> Result<()> {
 fn several_locks_are_held_together() -> Result<()> {
     let server = start()?;
     let binary = workspace::binary().display().to_string();
-    let both = ["lock", "/locks/left", "--and", "/locks/right", "--wait", "0", "--"];
+    let both = ["lock", "/locks/left", "--also", "/locks/right", "--wait", "0", "--"];
     let one = ["lock", "/locks/right", "--wait", "0", "--", "echo", "alone"];
     expect_output(&server, &[&both[..], &["echo", "both"]].concat(), "both")?;
     let taken = run(&server, &[&both[..], &[&binary], &one].concat())?;
@@ -101,7 +101,7 @@ fn a_barrier_blocks_until_it_is_removed() -> Result<()> {
     expect("a barrier", &run(&server, &wait)?, &(String::new(), Some(124)))?;
     expect_output(&server, &["barrier", "remove", "/gate"], "")?;
     expect_output(&server, &["barrier", "wait", "/gate"], "")?;
-    expect_output(&server, &["barrier", "meet", "/race", "1", "--", "echo", "go"], "go")
+    expect_output(&server, &["barrier", "enter", "/race", "1", "--", "echo", "go"], "go")
 }
 
 #[test]
@@ -122,8 +122,8 @@ fn configuration_is_applied_and_versioned() -> Result<()> {
     expect_output(&server, &["config", "get", "orders"], "pool.size=20\ntext=a\\nb")?;
 
     let version = &config_version(&server, "orders")?;
-    expect_output(&server, &["config", "set", "orders", "--since", version, "a=1"], "")?;
-    let late = run(&server, &["config", "set", "orders", "--since", version, "a=2"])?;
+    expect_output(&server, &["config", "set", "orders", "--if-version", version, "a=1"], "")?;
+    let late = run(&server, &["config", "set", "orders", "--if-version", version, "a=2"])?;
     expect("a late change", &late.1, &Some(1))
 }
 
@@ -198,7 +198,7 @@ fn service_watch_prints_an_instance_with_a_deep_payload() -> Result<()> {
 fn config_watch_prints_changes() -> Result<()> {
     let server = start()?;
     let kept = server.folder().join("kept").display().to_string();
-    let mut watcher = spawn(&server, &["config", "watch", "orders", "--keep", &kept])?;
+    let mut watcher = spawn(&server, &["config", "watch", "orders", "--cache-file", &kept])?;
     expect_output(&server, &["config", "set", "orders", "pool.size=7"], "")?;
     watcher.wait_for_line("pool.size=7").map(drop)
 }
@@ -276,7 +276,7 @@ fn readers_share_a_lock_and_exclude_a_writer() -> Result<()> {
 
 #[test]
 fn a_semaphore_limits_its_holders() -> Result<()> {
-    check_two_holders(&["--at-most", "2"], &["--at-most", "2"])
+    check_two_holders(&["--permits", "2"], &["--permits", "2"])
 }
 
 /// Two commands hold a lock with `options`; a third with `third_options` times out.
@@ -508,7 +508,7 @@ fn deleted_settings_count_as_a_change() -> Result<()> {
     expect_output(&server, &["config", "set", "bank", "--remove", "a"], "")?;
     // Long enough for the reaper to delete an empty container.
     std::thread::sleep(Duration::from_millis(1200));
-    let late = run(&server, &["config", "set", "bank", "--since", version, "a=2"])?;
+    let late = run(&server, &["config", "set", "bank", "--if-version", version, "a=2"])?;
     expect("a late change", &late.1, &Some(1))
 }
 

@@ -21,7 +21,7 @@ fn an_option_without_effect_is_refused() -> Result<()> {
         ("queue put /q --acl world:anyone:cdrwx x", "scheme:id:cdrwa"),
         ("queue take /q --wait 0 --grace 1", "--grace"),
         ("elect /e --priority 1", "--priority"),
-        ("elect /e --warn", "--warn"),
+        ("elect /e --no-kill", "--no-kill"),
         ("lock /l --revoke --wait 5", "--wait"),
         ("name bind a --alias b --metadata k=v", "--metadata"),
         ("name bind --alias b", "NAME"),
@@ -119,9 +119,9 @@ fn a_waiting_lock_names_the_holder() -> Result<()> {
     let server = start()?;
     let print_parent = ["--", "sh", "-c", "echo $PPID; exec cat"];
     for (holding, waiting) in [
-        ("lock /plain", "lock /free --and /plain"),
+        ("lock /plain", "lock /free --also /plain"),
         ("lock /shared --read", "lock /shared --write"),
-        ("lock /pool --at-most 1", "lock /pool --at-most 1"),
+        ("lock /pool --permits 1", "lock /pool --permits 1"),
     ] {
         let mut holder = spawn(&server, &[&words(holding), &print_parent[..]].concat())?;
         let holder_name = format!(":{} (session 0x", holder.wait_for_line("")?);

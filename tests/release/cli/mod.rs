@@ -1,6 +1,6 @@
-//! A release's subcommands, flags, variables, exit codes and JSON keys keep working.
+//! The documented subcommands, flags, variables, exit codes and JSON keys keep working.
 //!
-//! Each fixture is a list of steps that run in order against one server. `fixtures/README.md`
+//! Each group is a list of steps that run in order against one server. `documented/README.md`
 //! describes the format.
 
 mod job;
@@ -18,43 +18,31 @@ use rustix::process::Signal;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::release::{TIMEOUT, fixture_tests, fixtures, start_server};
+use crate::release::{TIMEOUT, documented, ensure_lists, fixtures, start_server};
 use job::Job;
 
-fixture_tests! {
-    commit_f674c75 = "f674c75", "cli", check_group:
-    barrier bench config connection elect ensemble job lock member name queue scripts server
-    server_script service shell shell_json tools
+/// Defines a test for each file of `documented/cli`.
+macro_rules! groups {
+    ($($name:ident)*) => {
+        $(#[test]
+        fn $name() -> Result<()> {
+            check_group(stringify!($name))
+        })*
+
+        #[test]
+        fn every_group_has_a_test() -> Result<()> {
+            ensure_lists(&documented().join("cli"), &[$(stringify!($name)),*])
+        }
+    };
 }
 
-fixture_tests! {
-    commit_3c3acd05 = "3c3acd05", "cli", check_group:
-    backup cluster direct flags http image security
-}
-
-fixture_tests! {
-    commit_b3b9f331 = "b3b9f331", "cli", check_group:
-    clients flags history http image recover
-}
-
-fixture_tests! {
-    commit_a1484c5b = "a1484c5b", "cli", check_group:
-    log operators undo
-}
-
-fixture_tests! {
-    commit_d6ddecb3 = "d6ddecb3", "cli", check_group:
-    bench du find flags operators recipes server_script shell temporary tls
-}
-
-fixture_tests! {
-    commit_cddd42b3 = "cddd42b3", "cli", check_group:
-    cleanup exporter status
-}
-
-fixture_tests! {
-    commit_29a49f18 = "29a49f18", "cli", check_group:
-    cleanup cluster findings flags recipes server tls
+groups! {
+    backup barrier bench bench_interrupted cluster config config_option connection du elect ensemble
+    exporter find find_applications find_subtrees findings history http http_history image
+    image_confluent job limits local_operators lock log member name ok_to_stop option_values options
+    queue recipes_json recipes_kazoo recover scripts security server server_options server_script
+    server_script_process server_temporary service sessions shell shell_json shell_old_syntax
+    status_unchecked subtrees tls_ports tls_sides tools undo znodes
 }
 
 /// Distances from a client port to the quorum and election ports of `rookeeper ensemble`.
@@ -95,16 +83,14 @@ enum Finish {
     Sighup,
 }
 
-fn check_group(release: &str, name: &str) -> Result<()> {
-    let fixtures = fixtures(release);
+fn check_group(name: &str) -> Result<()> {
     let file = format!("cli/{name}.toml");
-    let group: Group = toml::from_str(&fs::read_to_string(fixtures.join(&file))?)?;
+    let group: Group = toml::from_str(&fs::read_to_string(documented().join(&file))?)?;
     let server = start_server()?;
     let folder = tempfile::tempdir()?;
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let mut env = environment(folder.path(), &server)?;
     env.push(("SILENT", silent.local_addr()?.to_string().into()));
-    env.push(("FIXTURES", fixtures.into()));
     let mut steps =
         Steps { folder: folder.path(), env, shapes: group.shapes, started: vec![], ended: vec![] };
     for (number, step) in (1..).zip(&group.step) {
@@ -128,6 +114,8 @@ fn environment(folder: &Path, server: &Server) -> Result<Vec<(&'static str, OsSt
         ("PATH", path),
         ("HOME", folder.into()),
         ("SCRIPTS", workspace::root().join("bin").into()),
+        ("HELPERS", documented().join("helpers").into()),
+        ("FIXTURES", fixtures("").into()),
         ("DEPLOY", install_image_scripts(&bin)?.into()),
         ("ROOKEEPER", bin.join("rookeeper").into()),
         ("PORT", ports::free_with(3, &PEER_PORT_OFFSETS).to_string().into()),

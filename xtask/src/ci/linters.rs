@@ -85,14 +85,14 @@ pub(super) fn charts(job: &mut Job) -> Result<()> {
     for chart in helm_charts()? {
         job.check(program(&pins::HELM)?.args(["lint", "--strict"]).arg(chart))?;
     }
-    let fixtures = files(&["tests/release/fixtures/*/chart/*.yaml"])?;
-    ensure!(!fixtures.is_empty(), "no release has recorded chart values");
-    fixtures.iter().try_for_each(|values| released_values(job, &root().join(values)))
+    let fixtures = files(&["tests/release/documented/chart/*.yaml"])?;
+    ensure!(!fixtures.is_empty(), "the documented chart values are missing");
+    fixtures.iter().try_for_each(|values| check_values(job, &root().join(values)))
 }
 
-/// Renders the chart with the values of a release. Each line of the `.expected` file beside them
+/// Renders the chart with a file of values. Each line of the `.expected` file beside them
 /// must be in the result, whatever its indentation.
-fn released_values(job: &mut Job, values: &Path) -> Result<()> {
+fn check_values(job: &mut Job, values: &Path) -> Result<()> {
     let expected = fs::read_to_string(values.with_extension("expected"))?;
     let mut missing: Vec<&str> = expected.lines().collect();
     let mut helm = program(&pins::HELM)?;

@@ -32,13 +32,9 @@ pub enum Command {
     Wait(Wait),
 
     /// Run a command once COUNT processes have arrived, and exit when all have finished.
-    #[command(
-        name = "enter",
-        alias = "meet",
-        after_help = "Example:
-  rookeeper barrier enter /load-test 3 -- ./send-requests"
-    )]
-    Meet(Enter),
+    #[command(after_help = "Example:
+  rookeeper barrier enter /load-test 3 -- ./send-requests")]
+    Enter(Enter),
 }
 
 #[derive(clap::Args)]
@@ -97,7 +93,7 @@ impl RecipeCommand for Command {
         let (Command::Set(place)
         | Command::Remove(place)
         | Command::Wait(Wait { place, .. })
-        | Command::Meet(Enter { place, .. })) = self;
+        | Command::Enter(Enter { place, .. })) = self;
         &place.connection
     }
 
@@ -109,7 +105,7 @@ impl RecipeCommand for Command {
     }
 
     fn has_child(&self) -> bool {
-        matches!(self, Command::Meet(it) if !it.command.is_empty())
+        matches!(self, Command::Enter(it) if !it.command.is_empty())
     }
 
     async fn execute(&self, context: &CommandContext) -> Outcome {
@@ -124,7 +120,7 @@ impl RecipeCommand for Command {
                 let waited = waited.map_err(to_message)?;
                 return Ok(if waited.is_some() { 0 } else { TIMED_OUT });
             }
-            Command::Meet(meet) => return meet.run(context).await,
+            Command::Enter(enter) => return enter.run(context).await,
         }
         Ok(0)
     }

@@ -148,7 +148,7 @@ pub struct Set {
 #[derive(clap::Args)]
 struct VersionCheck {
     /// Exit with 1 and change nothing if the settings changed after this version.
-    #[arg(long = "if-version", alias = "since", value_name = "VERSION")]
+    #[arg(long = "if-version", value_name = "VERSION")]
     since: Option<i64>,
 }
 
@@ -218,7 +218,7 @@ pub struct Watch {
     target: Target,
 
     /// Cache the settings in this file, and use it if no server answers at startup.
-    #[arg(long = "cache-file", alias = "keep", value_name = "FILE")]
+    #[arg(long = "cache-file", value_name = "FILE")]
     keep: Option<PathBuf>,
 
     #[command(flatten)]

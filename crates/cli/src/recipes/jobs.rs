@@ -49,13 +49,9 @@ pub enum Command {
     Watch(Listing),
 
     /// Delete a job. An unfinished one is canceled.
-    #[command(
-        name = "remove",
-        alias = "forget",
-        after_help = "Example:
-  rookeeper job remove /jobs book-7"
-    )]
-    Forget(Name),
+    #[command(after_help = "Example:
+  rookeeper job remove /jobs book-7")]
+    Remove(Name),
 }
 
 #[derive(clap::Args)]
@@ -251,7 +247,7 @@ impl RecipeCommand for Command {
                 reports.iter().for_each(|(id, report)| listing.print(id, report));
             }
             Command::Watch(listing) => return listing.watch(&jobs).await,
-            Command::Forget(name) => jobs.remove(&name.id).await.map_err(to_message)?,
+            Command::Remove(name) => jobs.remove(&name.id).await.map_err(to_message)?,
         }
         Ok(0)
     }
@@ -263,7 +259,7 @@ impl Command {
         | Command::Work(Worker { place, .. })
         | Command::List(Listing { place, .. })
         | Command::Watch(Listing { place, .. })
-        | Command::Forget(Name { place, .. })) = self;
+        | Command::Remove(Name { place, .. })) = self;
         place
     }
 }

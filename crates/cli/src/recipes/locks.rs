@@ -42,7 +42,7 @@ pub struct Lock {
     wait: Option<Duration>,
 
     /// Also hold this lock. May be repeated. ROOKEEPER_FENCE is the token of the first lock.
-    #[arg(long = "also", alias = "and", value_name = "PATH", value_parser = super::path, conflicts_with_all = ["read", "write", "at_most"])]
+    #[arg(long = "also", value_name = "PATH", value_parser = super::path, conflicts_with_all = ["read", "write", "at_most"])]
     others: Vec<String>,
 
     #[command(flatten)]
@@ -90,7 +90,7 @@ struct Kind {
     write: bool,
 
     /// Allow up to COUNT holders (a semaphore). All must pass the same COUNT.
-    #[arg(long = "permits", alias = "at-most", value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long = "permits", value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     at_most: Option<u16>,
 }
 

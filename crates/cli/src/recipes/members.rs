@@ -59,7 +59,7 @@ pub struct Join {
     id: Option<String>,
 
     /// Seconds between heartbeats.
-    #[arg(long = "heartbeat", alias = "beat", default_value = "5", value_name = "SECONDS", value_parser = duration::parse_positive)]
+    #[arg(long = "heartbeat", default_value = "5", value_name = "SECONDS", value_parser = duration::parse_positive)]
     beat: Duration,
 
     /// The command to run, with its arguments.
@@ -82,7 +82,7 @@ pub struct Watch {
     group: Group,
 
     /// Seconds without a heartbeat before a member is suspected. Use three times its --heartbeat.
-    #[arg(long = "suspect-after", alias = "silence", default_value = "15", value_name = "SECONDS", value_parser = duration::parse_positive)]
+    #[arg(long = "suspect-after", default_value = "15", value_name = "SECONDS", value_parser = duration::parse_positive)]
     silence: Duration,
 
     #[command(flatten)]

@@ -93,7 +93,7 @@ pub struct Put {
     items: Vec<String>,
 
     /// Put all of stdin as one item.
-    #[arg(long = "single", alias = "whole", conflicts_with = "items")]
+    #[arg(long = "single", conflicts_with = "items")]
     whole: bool,
 
     /// Kind of the queue. Producers and consumers must pass the same one.
@@ -113,7 +113,7 @@ pub struct Put {
     id: String,
 
     /// Block while the queue holds this many items.
-    #[arg(long = "max-items", alias = "at-most", value_name = "COUNT", default_value_t = u32::MAX, hide_default_value = true, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long = "max-items", value_name = "COUNT", default_value_t = u32::MAX, hide_default_value = true, value_parser = clap::value_parser!(u32).range(1..))]
     at_most: u32,
 }
 

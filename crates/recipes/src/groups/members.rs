@@ -92,13 +92,6 @@ impl Member {
         self
     }
 
-    /// Waits until the other members can see this one. Returns `false` if the client is closed
-    /// first.
-    #[deprecated(note = "waits forever without a permission; use `joined`")]
-    pub async fn wait_until_joined(&self) -> bool {
-        self.node.wait_for_znode().await.is_some()
-    }
-
     /// Waits until the other members can see this one.
     ///
     /// # Errors

@@ -130,12 +130,6 @@ impl LeaderLatch {
         self.failures.wait_unless(&self.election.dir, wait_for_lead(&mut self.role)).await
     }
 
-    /// Waits until this candidate is the leader. Returns `false` if the client is closed first.
-    #[deprecated(note = "waits forever without a permission; use `leading`")]
-    pub async fn wait_until_leading(&mut self) -> bool {
-        wait_for_lead(&mut self.role).await.is_some()
-    }
-
     /// Returns all candidates, the leader first.
     ///
     /// # Errors

@@ -124,13 +124,6 @@ impl PersistentNode {
         self.data.borrow().clone()
     }
 
-    /// Waits until the znode exists, with its initial or later data. Returns `false` if the client
-    /// is closed first.
-    #[deprecated(note = "waits forever without a permission; use `created`")]
-    pub async fn wait_until_created(&self) -> bool {
-        self.wait_for_znode().await.is_some()
-    }
-
     /// Waits until the znode exists, with its initial or later data.
     ///
     /// # Errors
@@ -140,7 +133,7 @@ impl PersistentNode {
     }
 
     /// Returns `None` if the background task ends first.
-    pub(crate) async fn wait_for_znode(&self) -> Option<()> {
+    async fn wait_for_znode(&self) -> Option<()> {
         self.exists.clone().wait_for(|exists| *exists).await.ok().map(drop)
     }
 

@@ -36,7 +36,7 @@ pub(super) struct ChildCommand {
     grace: Option<Duration>,
 
     /// If the lock, leadership or item is lost, print a warning and leave the command running.
-    #[arg(long = "no-kill", alias = "warn")]
+    #[arg(long = "no-kill")]
     warn: bool,
 
     /// The command to run, with its arguments.
@@ -97,7 +97,7 @@ impl ChildCommand {
     /// because existing scripts pass both.
     pub(super) fn check_options(&self) -> Result<(), String> {
         if self.command.is_empty() {
-            let options = [("--grace", self.grace.is_some()), ("--no-kill (or --warn)", self.warn)];
+            let options = [("--grace", self.grace.is_some()), ("--no-kill", self.warn)];
             return reject_options(&options, "without a command after --");
         }
         if self.warn && self.grace.is_some() {
