@@ -42,8 +42,8 @@ RUN groupadd --gid 1000 zookeeper \
 COPY --from=archive /opt/rookeeper /opt/rookeeper/
 COPY deploy/docker/scripts /usr/local/lib/rookeeper/
 
-# The paths of the official image, then those of Bitnami's and of Confluent's. The link
-# chart-tasks.sh shows the chart that this image has its jobs and probes.
+# The paths of the official image, then those of Bitnami's and of Confluent's. The chart of 0.4.0
+# calls chart.sh as chart-tasks.sh.
 RUN lib=/usr/local/lib/rookeeper bitnami=/opt/bitnami/scripts/zookeeper \
     && ln -s /opt/rookeeper/bin/rookeeper /usr/local/bin/ \
     && ln -s /opt/rookeeper/bin/rookeeper "$lib/" \

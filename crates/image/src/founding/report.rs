@@ -5,7 +5,7 @@ use zab::Identity;
 use super::membership::Membership;
 use crate::zoo_cfg::ZooCfg;
 
-/// The pods of 0.1.0 report that they are empty with a `dataDir` below this path.
+/// A pod reports that it is empty with a `dataDir` below this path, as those of 0.4.0 expect.
 const EMPTY_PREFIX: &str = "/tmp/beacon/";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl Report {
             lines.get("dataDir").and_then(|it| it.strip_prefix(EMPTY_PREFIX)?.split_once('/'));
 
         Some(Report {
-            host: lines.get("host").or(empty.map(|(host, _)| host))?.into(),
+            host: lines.get("host")?.into(),
             founders: empty.and_then(|(_, rest)| rest.split_once('/')?.0.parse().ok()),
             is_clone: lines.get("copied") == Some("true"),
             identity: text.parse().ok(),

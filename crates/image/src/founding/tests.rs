@@ -35,10 +35,6 @@ fn reports_are_understood_by_both_releases() {
     let line = "dataDir=/tmp/beacon/zk-1.zk.svc/3/version-2\n";
     let report = empty(&release("zk", 3), 2);
     assert!(report.render().contains(line));
-    assert_eq!(
-        Report::parse(&format!("clientPort=2182\n{line}serverId=0\n")),
-        Some(report.clone())
-    );
     let (identity, problem) = (identity(7, "1,2"), Some("a=b; c".into()));
     let full = Report { identity, problem, is_serving: true, is_clone: true, ..report };
     let full = Report { is_asking: true, revision: Some("a1".into()), ..full };

@@ -22,7 +22,7 @@ use super::{exec, log, lossy, parse_number};
 use crate::Result;
 use crate::tasks::scaling::Phase;
 
-const USAGE: &str = "usage: chart.sh start [RESTORE_OPTION]... | watch | check | live | \
+const USAGE: &str = "usage: chart.sh start [RESTORE_OPTION]... | watch | live | \
     ready DNS_CACHE_SECONDS | admin COMMAND... | scale before|after COUNT SECONDS | \
     backup KEEP RETRY_SECONDS";
 
@@ -37,11 +37,9 @@ fn dispatch(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
     let text = lossy(words);
     let (name, arguments) = text.split_first().ok_or(USAGE)?;
     match (name.as_str(), arguments) {
-        // An image that cannot keep its logs on a second volume refuses the second name.
+        // The chart of 0.4.0 uses the second name if the logs have a volume of their own.
         ("start" | "start-with-log-volume", restore_options) => start::run(system, restore_options),
         ("watch", []) => watch::run(system),
-        // The scale job of earlier charts calls this.
-        ("check", []) => scale::check_pods().map(|()| ExitCode::SUCCESS),
         ("live", []) => Ok(probes::live(system)),
         ("ready", [seconds]) => probes::ready(system, parse_number(seconds)?),
         ("admin", _) => Ok(exec(admin::command(system, &pod::release()?)?.args(&words[1..]))),

@@ -89,8 +89,7 @@ pub(super) fn write_key_stores() -> Result {
 /// Replaces the server's limits with the chart's, if those have changed since the last call.
 pub(super) fn copy_limits() -> Result {
     const COPIED: &str = "/tmp/limits.copied";
-    // Older charts have no limits.
-    let Some(text) = super::volume::read_optional(CHART_LIMITS)? else { return Ok(()) };
+    let text = read(CHART_LIMITS)?;
     if read(COPIED).is_ok_and(|copied| copied == text) {
         return Ok(());
     }

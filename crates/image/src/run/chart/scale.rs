@@ -110,7 +110,7 @@ pub(super) fn apply(system: &System<'_>, pods: &Release, change: Change) -> Resu
 }
 
 /// Fails if a pod reports a problem, or two pods serve different ensembles.
-pub(super) fn check_pods() -> Result {
+fn check_pods() -> Result {
     let release = pod::release()?;
     let reports = beacon::ask_all(&release, None);
     for id in 1..=release.count {
