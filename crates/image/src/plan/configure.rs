@@ -28,6 +28,12 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
     }
     let generated = if is_usual { conf_dir } else { &fallback };
 
+    if layout.is_adopted {
+        adoption::record(context, data_dir);
+    } else if starts_server {
+        adoption::remove_record(context, data_dir);
+    }
+
     let id = select_id(context, layout, starts_server)?;
     let logins = Logins::read(context, conf_dir)?;
     let settings = translate(context, layout, &logins, generated, &id)?;
@@ -51,10 +57,6 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
     }
     if starts_server {
         context.remove(&provisional::record_of(&path));
-    }
-    if layout.is_adopted {
-        adoption::record(context, data_dir, starts_server);
-    } else if starts_server {
         context.remove(&provisional::record_of(&format!("{data_dir}/myid")));
     }
 

@@ -144,7 +144,8 @@ pub(super) fn translate(context: &Context<'_>, layout: &Layout, settings: &mut S
                 // As in Confluent's image, the value is in the syntax of the file.
                 settings.put_escaped(&key, &escape_unicode(value), name);
                 if keeps_mode && layout.existing.is_none() {
-                    context.warn(format!("{name} now takes effect; 0.1.0 ignored it"));
+                    context
+                        .warn(format!("{name} now takes effect; the data was served without it"));
                 }
             }
         }

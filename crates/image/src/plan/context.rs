@@ -23,8 +23,6 @@ pub(crate) enum Action {
         text: String,
         is_private: bool,
     },
-    /// Writes a file, unless the volume is full or the file is another user's.
-    TryWrite(String, &'static str),
     Link {
         path: String,
         target: String,

@@ -99,7 +99,6 @@ impl Fake {
                     all += &format!("{path}: {text}\n");
                     self.files.extend((!path.contains("/conf/")).then_some((path, text)));
                 }
-                Action::TryWrite(path, text) => _ = self.files.insert(path, text.into()),
                 Action::Remove(path) => _ = self.files.remove(&path),
                 Action::Export(name, Some(value)) => all += &format!("{name}={value}\n"),
                 other => all += &format!("{other:?}\n"),
@@ -215,13 +214,32 @@ fn a_member_stays_one_once_it_has_data() {
 }
 
 #[test]
-fn servers_that_a_rollback_made_standalone_are_not_merged() {
+fn members_that_ran_without_their_variables_are_not_merged() {
     let mut fake = Fake::new("");
     fake.start(MEMBER, "server.2=b");
     fake.add(SERVED);
+
+    fake.start(&format!("{MEMBER} ROOKEEPER_IMAGE_DEFAULTS=official"), "!server.2=b");
+
+    fake.start(MEMBER, "!server.2=b|does not join");
+}
+
+#[test]
+fn a_record_with_text_is_replaced_before_its_guard_goes() {
+    let record = "/data/container-settings.adopted";
+    let mut fake = Fake::new(&format!("{SERVED} {record}=text /data/myid.provisional"));
+
     fake.start(MEMBER, "server.2=b");
-    // The entry point of 0.1.0 does this.
-    fake.files.remove("/data/myid.provisional").unwrap();
+
+    assert_eq!(fake.files[record], "");
+    assert!(!fake.exists("/data/myid.provisional"));
+    fake.start(MEMBER, "server.2=b");
+}
+
+#[test]
+fn servers_that_a_rollback_made_standalone_are_not_merged() {
+    // The entry point of 0.1.0 has removed `myid.provisional`.
+    let mut fake = Fake::new(&format!("{SERVED} /data/container-settings.adopted=text"));
     for _ in 0..2 {
         fake.start(MEMBER, "!server.2=b|does not join");
     }

@@ -55,8 +55,6 @@ pub(super) fn apply(system: &System<'_>, action: &Action, command: &mut Command)
         Action::Write { path, text, .. }
             if !system.is_link(path) && system.read_text(path).as_ref() == Some(text) => {}
         Action::Write { path, text, is_private } => check(path, write(path, text, *is_private))?,
-        Action::TryWrite(path, text) if system.read_text(path).as_deref() == Some(text) => {}
-        Action::TryWrite(path, text) => _ = write(path, text, false),
         Action::Link { path, target } => {
             check(path, prepare_private(path).and_then(|()| symlink(target, path)))?;
         }
