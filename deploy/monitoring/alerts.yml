@@ -3,8 +3,8 @@
 # They select the jobs whose name starts with "rookeeper", and expect one job per ensemble. Each
 # expression ends with its threshold.
 #
-# Releases up to 0.3.0 have no `rookeeper_finding`, so older rules watch some of the same faults. They
-# are silent while the member has the finding, so that one fault fires one alert.
+# Some rules watch a fault that is also a `rookeeper_finding`. They are silent while the member has
+# the finding, so that one fault fires one alert.
 groups:
   - name: rookeeper
     rules:

@@ -21,7 +21,6 @@ pub enum Question {
     /// The server's findings, and what it knows of its peers.
     Cause,
     /// Like `Cause`, but the server first repeats the checks that it otherwise makes at intervals.
-    /// A release that does not know this suffix takes it for that of `Cause`.
     Recheck,
     /// What the trees and the voters of the members are compared by (C-143).
     Digest,
@@ -57,7 +56,7 @@ impl Question {
     }
 }
 
-/// The lines in which releases up to 0.3.0 report and expect their findings, each with its kind.
+/// The lines that repeat the texts of the findings for scripts, each with its kind.
 /// `Warning` also takes the errors of all other kinds, and `Note` the rest.
 const FINDING_LINES: [(&str, Kind); 6] = [
     ("Cause", Kind::KeptOut),
@@ -76,7 +75,7 @@ pub type WeightedVoters = Vec<(i64, i64, u32)>;
 pub struct MemberReport {
     /// What its checks have found.
     pub findings: Vec<Finding>,
-    /// False for a release up to 0.3.0, which checks neither its certificates nor its disk.
+    /// False for Apache ZooKeeper, which checks neither its certificates nor its disk.
     pub has_checks: bool,
     /// Its id, if it is a member.
     pub id: Option<i64>,
@@ -138,14 +137,12 @@ impl MemberReport {
         let digest = field(reply, "Digest").and_then(|it| it.split_once(" at "));
 
         let listed = field(reply, "Findings").and_then(parse_findings);
-        let of_line = |(key, kind)| Some(Finding::of_message(kind, field(reply, key)?));
-        let of_lines = || FINDING_LINES.into_iter().filter_map(of_line).collect();
         let quorums = field(reply, "Quorums").and_then(|it| serde_json::from_str(it).ok());
         let reached = field(reply, "Reached").and_then(|it| serde_json::from_str(it).ok());
 
         MemberReport {
             has_checks: listed.is_some(),
-            findings: listed.unwrap_or_else(of_lines),
+            findings: listed.unwrap_or_default(),
             id: number(reply, "Server id"),
             quorums: quorums.unwrap_or_default(),
             durable_zxid: field(reply, "Durable zxid").and_then(hex),
@@ -256,7 +253,7 @@ mod tests {
 
     #[test]
     fn the_released_lines_are_read_and_written_unchanged() {
-        let lines = "Cause: a\nMemory: b\nLimit: c\nWarning: d\nLost: e\nNote: f\nVoters: 1,2,10\n\
+        let lines = "Voters: 1,2,10\n\
             Ensemble id: 0a\nPath charset: UTF-8\nDigest: 0xb at 0x7\nDigest mismatches: 0\n\
             History zxid: 0x0\nHistory time: 5\nResident bytes: 9\n\
             Directories: [\"/a\",\"/b\",2181,true]\n";
@@ -267,7 +264,17 @@ mod tests {
     }
 
     #[test]
-    fn an_earlier_release_sees_a_new_finding_as_a_warning_or_a_note() {
+    fn some_kinds_of_findings_have_a_line_of_their_own() {
+        let kinds = [Kind::KeptOut, Kind::MemoryLow, Kind::ClientLimited, Kind::WritesLost];
+        let findings = kinds.map(|it| Finding::of_message(it, "a"));
+
+        let report = MemberReport { findings: findings.into(), ..MemberReport::default() };
+
+        assert_eq!(report.to_string(), "Cause: a\nMemory: a\nLimit: a\nLost: a\n");
+    }
+
+    #[test]
+    fn any_other_finding_is_repeated_as_a_warning_or_a_note() {
         let findings = [Kind::PeerTls, Kind::DiskLow].map(|it| Finding::new(it, "a\nb", "c"));
         let report = MemberReport {
             has_checks: true,

@@ -22,7 +22,7 @@ use crate::logging::Format;
 use crate::{logging, web_console};
 
 /// With this word, `zkServer.sh` asks for an entry in `jps`. It has the form of a JVM's property,
-/// so that earlier releases ignore it, and `ps ax | grep java` finds the server (C-231).
+/// so that `ps ax | grep java` finds the server (C-231).
 const JPS_SWITCH: &str = "-Dsun.java.command=QuorumPeerMain";
 
 /// The JVM's exit codes after SIGHUP, SIGINT and SIGTERM, which existing scripts expect (C-007).

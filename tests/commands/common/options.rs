@@ -46,16 +46,6 @@ fn each_kind_of_command_reaches_the_configured_server_as_its_superuser() {
 }
 
 #[test]
-fn a_server_that_repeats_its_variable_must_agree_with_the_configuration() {
-    let here = locked_member();
-    let get = "rookeeper get /app --config zoo.cfg --server $ROOKEEPER_SERVER";
-
-    assert!(here.stdout(get).contains("secret"));
-    here.expect(&format!("ROOKEEPER_SERVER=$CLOSED; {get}"), 2, "exclude");
-    here.expect(&format!("ROOKEEPER_SERVER=$ROOKEEPER_SERVER/chroot; {get}"), 2, "exclude");
-}
-
-#[test]
 fn status_names_the_members_of_a_stopped_server() {
     let here = Workspace::without_server();
     let port = || harness::ports::free(1);

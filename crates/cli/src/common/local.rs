@@ -187,8 +187,8 @@ async fn check_access(member: &LocalMember) -> CommandResult {
             "{dir} does not exist; if dataDir is relative, go to the server's working directory"
         )),
         _ => CommandError::unavailable(format!(
-            "no server accepts local operators on {dir} ({error}); it may be stopped, be Java or \
-             an older release, or have rookeeper.localOperators=false; --server reaches any server"
+            "no server accepts local operators on {dir} ({error}); it may be stopped, be Java, \
+             or have rookeeper.localOperators=false; --server reaches any server"
         )),
     })
 }
@@ -228,12 +228,12 @@ pub fn prefer_member(
 }
 
 /// True if `ROOKEEPER_SERVER` has this connect string.
-pub(crate) fn equals_variable(servers: &str) -> bool {
+fn equals_variable(servers: &str) -> bool {
     std::env::var("ROOKEEPER_SERVER").is_ok_and(|it| it == servers)
 }
 
 /// True if the connect string has an address of the member.
-pub(crate) fn lists_member(servers: &str, local: &LocalMember) -> bool {
+fn lists_member(servers: &str, local: &LocalMember) -> bool {
     let is_member = |it: &Server| {
         // Only an address of this machine can be bound.
         let is_here = || UdpSocket::bind((base::resolvable_host(&it.host), 0)).is_ok();

@@ -59,11 +59,6 @@ impl Reader {
                 self.add_mntr(server, &mut reading).await;
                 learned.mntr_refused = reading.refuses_mntr.then(Instant::now);
             }
-            // Releases before `srvrusage` have a question of their own for the memory.
-            if demand == Demand::Tab && reading.srvr.is_rookeeper() {
-                let report = self.inspector.find_report(server, Question::Memory).await;
-                reading.process_bytes = report.and_then(|it| it.resident_bytes);
-            }
         }
 
         self.abilities.borrow_mut().insert(address.clone(), learned);

@@ -108,7 +108,7 @@ export default {
   "this needs the superuser": "需要超级用户",
   "sign in, or run: {command}": "请登录，或运行：{command}",
   "it is not a Rookeeper server": "不是 Rookeeper 服务器",
-  "it runs an older release of Rookeeper": "运行的是旧版 Rookeeper",
+  "it does not support this request": "不支持此请求",
   "its clients are missing": "无法列出其客户端",
   "its clients are missing, as cons is not in 4lw.commands.whitelist":
     "cons 不在 4lw.commands.whitelist 中，无法列出其客户端",

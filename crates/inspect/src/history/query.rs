@@ -98,8 +98,6 @@ impl Query {
         let mut pairs = form_urlencoded::Serializer::new(String::new());
         let Selection { path, depth } = self.selection();
         pairs.append_pair("path", path).append_pair("depth", depth.name());
-        // Without this, a server of release 0.1 sleeps for most of the scan.
-        pairs.append_pair("paced", "false");
         if let Query::Changes(listing) = self {
             pairs.append_pair("values", &listing.has_values.to_string());
         }
@@ -136,6 +134,7 @@ impl Query {
                 "at" => at = Some(moment()?),
                 "since" => since = Some(moment()?),
                 "values" => has_values = Some(flag()?),
+                // The commands of 0.4.0 send this.
                 "paced" => flag().map(drop)?,
                 _ => return Err(format!("unknown parameter {key}")),
             }

@@ -70,8 +70,8 @@ impl Server {
             reason.unwrap_or_else(|| format!("unexpected response with HTTP status {status}"));
         let advice = match status {
             _ if reason.starts_with("Unknown command") => {
-                "; Apache ZooKeeper and older Rookeeper servers do not serve their history, so use \
-                 --config or --data-dir on that machine"
+                "; Apache ZooKeeper does not serve its history, so use --config or --data-dir on \
+                 that machine"
             }
             401 | 403 => NEEDS_CREDENTIALS,
             404 => "; the URL's path must be admin.commandURL",

@@ -44,7 +44,7 @@ pub struct DigestReport {
     /// The result of the comparison.
     pub status: DigestStatus,
     /// The learner's digest minus the leader's, at the last comparison. A digest is a sum over the
-    /// znodes, so learners with one offset have one tree. Older releases report 0.
+    /// znodes, so learners with one offset have one tree.
     pub offset: u64,
     /// True if the learner asks to resync.
     pub requests_resync: bool,

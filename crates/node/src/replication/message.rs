@@ -265,9 +265,7 @@ fn read_digest_report(zxid: Zxid, mut data: Reader<'_>) -> Result<DigestReport, 
         (_, false) => DigestStatus::Differs(zxid),
     };
     let requests_resync = data.read()?;
-
-    // The reports of older releases end before the offset.
-    let offset = data.read().map_or(0, i64::cast_unsigned);
+    let offset = data.read::<i64>()?.cast_unsigned();
     Ok(DigestReport { status, offset, requests_resync })
 }
 

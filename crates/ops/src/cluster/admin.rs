@@ -26,7 +26,7 @@ const NO_PERMISSION: &str = "no permission to write /zookeeper/config; pass --co
     digest:super:PASSWORD), or as a user to whom the super user has granted the right with setAcl";
 
 const NO_TRANSFER: &str = "the leader cannot hand over on request, because it runs Apache \
-    ZooKeeper or an older Rookeeper; restart it instead, and the others elect a leader";
+    ZooKeeper; restart it instead, and the others elect a leader";
 
 /// A change of one member.
 #[derive(Clone, Copy)]
@@ -323,7 +323,7 @@ fn explain_transfer(error: &ReconfigError) -> CommandError {
     CommandError::new(match error.code() {
         Some(ErrorCode::NoAuth) => NO_PERMISSION,
         Some(ErrorCode::Unimplemented) => {
-            "fast failover is off, because a voter runs Apache ZooKeeper or an older Rookeeper, has \
+            "fast failover is off, because a voter runs Apache ZooKeeper, has \
              rookeeper.failoverTimeout=0, or has not been up since the others started; restart the \
              leader instead, and the others elect a leader"
         }

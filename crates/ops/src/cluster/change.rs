@@ -283,8 +283,8 @@ impl<'a> Change<'a> {
                 None => format!("{}, so its version is unknown", report.describe()),
             };
             return Err(CommandError::new(format!(
-                "refused, because a member before ZooKeeper 3.10 or Rookeeper 0.2.0 cannot parse \
-                 a secure port in a server line: {cause}; use secureClientPort instead"
+                "refused, because a member before ZooKeeper 3.10 cannot parse a secure port in a \
+                 server line: {cause}; use secureClientPort instead"
             )));
         }
         Ok(())

@@ -29,10 +29,7 @@ pub(super) fn spare_voters(voters: &Ids, up: &Ids) -> Option<usize> {
 
 /// True if a server of this version can parse a server line with a secure port.
 pub(super) fn parses_secure_port(version: &str) -> bool {
-    match version.split_once("rookeeper.") {
-        Some((_, own)) => parse_release(own) >= Some([0, 2, 0]),
-        None => parse_release(version) >= Some([3, 10, 0]),
-    }
+    version.contains("rookeeper.") || parse_release(version) >= Some([3, 10, 0])
 }
 
 /// True if two lines name the same addresses. Servers print IP addresses in their own form, and
@@ -70,8 +67,7 @@ mod tests {
         for (version, expected) in [
             ("3.9.6-a355171b, built on 2026-02-11 20:18 UTC", false),
             ("3.10.0-a355171b", true),
-            ("3.9.7-rookeeper.0.1.2-f81ea900", false),
-            ("3.9.7-rookeeper.0.2.0-fc5c03d6", true),
+            ("3.9.7-rookeeper.0.4.0-29a49f18", true),
             ("unknown", false),
         ] {
             assert_eq!(parses_secure_port(version), expected, "{version}");

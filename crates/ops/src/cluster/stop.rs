@@ -109,7 +109,7 @@ fn find_quorums(rows: &[Row], members: &Members) -> Vec<Quorum> {
     let mut quorums: Vec<Quorum> =
         reported.flat_map(|it| &it.report.quorums).map(to_quorum).collect();
 
-    // Java and releases up to 0.3.0 report none.
+    // Java reports none.
     if quorums.is_empty() {
         quorums.extend(QuorumConfig::parse(&members.list).ok().map(|config| config.quorum));
     }

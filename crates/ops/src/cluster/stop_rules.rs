@@ -250,7 +250,6 @@ impl Evidence<'_> {
                 return row.unchecked.iter().map(|it| format!("server {id}: {it}")).collect();
             }
             Some(row) if row.report.has_checks => return Vec::new(),
-            Some(row) if row.srvr.is_rookeeper() => "it runs Rookeeper 0.3.0 or earlier",
             Some(_) => "it runs Apache ZooKeeper",
         };
         vec![format!("{SUBJECT} of server {id}: {cause}")]

@@ -89,7 +89,7 @@ impl From<io::Error> for WordError {
 /// A server's answer to a [`Question`].
 #[expect(clippy::large_enum_variant, reason = "it is unpacked at once")]
 pub enum Answer {
-    /// Its reply to `srvr`, and what it has added. A release before the question adds nothing.
+    /// Its reply to `srvr`, and what it has added. Apache ZooKeeper adds nothing.
     Report(Srvr, MemberReport),
     /// The server is not Rookeeper, or does not whitelist the word.
     NotOffered,

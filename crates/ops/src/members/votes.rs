@@ -6,7 +6,7 @@ use formats::finding::{Finding, Kind};
 
 use super::{Mode, Row};
 
-/// The ids of the voters in one member's list. Java servers and releases up to 0.1.1 name none.
+/// The ids of the voters in one member's list. Java servers name none.
 pub(super) type Voters = BTreeSet<i64>;
 
 /// The finding for a learner with the list `own`, if it needs one.

@@ -19,8 +19,8 @@ pub struct HostRow {
     pub sessions: usize,
 }
 
-/// Returns the busiest first. The members' samples include short sessions, but Java members and
-/// older releases have none, so the higher of the two sums counts.
+/// Returns the busiest first. The members' samples include short sessions, but Java members have
+/// none, so the higher of the two sums counts.
 pub(super) fn total(sessions: &[SessionRow], sampled: BTreeMap<IpAddr, f64>) -> Vec<HostRow> {
     let mut sums: BTreeMap<IpAddr, (f64, usize)> =
         sampled.keys().map(|ip| (*ip, (0.0, 0))).collect();

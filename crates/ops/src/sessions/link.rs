@@ -12,7 +12,7 @@ use super::row::SessionRow;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum LinkError {
     Java,
-    OldRelease,
+    Unimplemented,
     Denied,
     /// The member does not serve this client at all, for this reason.
     AuthFailed(String),
@@ -31,7 +31,7 @@ impl fmt::Display for LinkError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             LinkError::Java => "it is not a Rookeeper server",
-            LinkError::OldRelease => "it runs an older release of Rookeeper",
+            LinkError::Unimplemented => "it does not support this request",
             LinkError::Denied => "permission denied: this needs the superuser",
             LinkError::NoSession => "no such session",
             LinkError::AuthFailed(reason) | LinkError::Unavailable(reason) => reason,
@@ -42,7 +42,7 @@ impl fmt::Display for LinkError {
 impl From<RequestError> for LinkError {
     fn from(error: RequestError) -> LinkError {
         match error.code() {
-            Some(ErrorCode::Unimplemented) => LinkError::OldRelease,
+            Some(ErrorCode::Unimplemented) => LinkError::Unimplemented,
             Some(ErrorCode::NoAuth) => LinkError::Denied,
             Some(ErrorCode::NoNode) => LinkError::NoSession,
             Some(ErrorCode::AuthFailed | ErrorCode::SessionClosedRequireSaslAuth) => {

@@ -232,7 +232,7 @@ impl Surveyor {
 
         if let Ok(link) = link {
             self.links.borrow_mut().remove(&address);
-            if error == LinkError::OldRelease {
+            if error == LinkError::Unimplemented {
                 // The member has closed the connection, and only a connected session can be closed.
                 link.sync().await;
             }
@@ -269,13 +269,8 @@ impl Surveyor {
             rates[1] += per_second(writes, window_ms);
         }
 
-        let reply = match link.ask(AdminRequest::BusiestAddresses {}).await {
-            Err(LinkError::OldRelease) => None,
-            reply => Some(reply?),
-        };
-        for rate in
-            reply.as_ref().map(|it| it.read::<Vec<PathRate<'_>>>()).transpose()?.unwrap_or_default()
-        {
+        let reply = link.ask(AdminRequest::BusiestAddresses {}).await?;
+        for rate in reply.read::<Vec<PathRate<'_>>>()? {
             let Ok(ip) = rate.path.parse() else { continue };
             *findings.borrow_mut().hosts.entry(ip).or_default() +=
                 per_second(rate.reads.saturating_add(rate.writes), rate.window_ms);

@@ -177,8 +177,7 @@ pub(crate) async fn choose_jumps(client: &Client, mut all: Vec<&mut Raise>) -> C
     }
 
     let total = single_steps(&all);
-    let needed =
-        if is_supported { "ADMIN permission on it" } else { "a Rookeeper leader since 0.1.1" };
+    let needed = if is_supported { "ADMIN permission on it" } else { "a Rookeeper leader" };
     match all.iter().filter(|it| !it.jumps).max_by_key(|it| it.steps) {
         Some(Raise { parent, steps, .. }) if total > u64::from(STEPS_MAX) => {
             Err(CommandError::new(format!(

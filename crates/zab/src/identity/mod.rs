@@ -65,12 +65,12 @@ pub struct StoredIdentity {
     pub fork: Fork,
 }
 
-/// What a server tells others about its data. Java servers and older releases tell nothing.
+/// What a server tells others about its data. Java servers tell nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IdentityReport {
     /// `None` if the server has no id.
     pub identity: Option<Identity>,
-    /// `None` from releases up to 0.2.0.
+    /// `None` for a server that keeps no identity, as a Java server does.
     pub fork: Option<Fork>,
     /// False if the server has no transaction, and so nothing to lose.
     pub has_data: bool,

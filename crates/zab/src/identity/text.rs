@@ -9,7 +9,7 @@
 //! been one. A report adds `fork`, `data`, `blank`, `loading`, `shared`, `incomplete`, `disputed`
 //! and `evidence.*`. Unknown keys are skipped, so that a later release can add some.
 //!
-//! Releases up to 0.1.2 require `joined`, where they list the servers whose data needs no id.
+//! In a stored file, `joined` can also be a list of servers, which counts as empty.
 
 use core::fmt;
 use core::str::FromStr;

@@ -67,7 +67,7 @@ impl Learner {
             return overlap(shared);
         }
 
-        // The leader runs Java or an older release, or its files no longer reach back that far.
+        // The leader runs Java, or its files no longer reach back that far.
         // Zxids say nothing if they come from standalone runs, two ensembles or two branches.
         let last = replaced.last();
         if last < Epoch(1).start_zxid() || self.deferred_identity.is_some() {

@@ -17,7 +17,7 @@ use ops::members::{Inspector, find_tls_ports};
 use ops::{ClientSettings, Credentials};
 use rookeeper_client::{Client, Server};
 
-use crate::common::local::{MEMBER_ID, MemberConfig, equals_variable, lists_member};
+use crate::common::local::{MEMBER_ID, MemberConfig};
 use crate::common::{duration, hints, runtime};
 use security::SecurityOptions;
 
@@ -66,11 +66,7 @@ impl<const HAS_AUTH_AND_TIMEOUT: bool> ConnectionOptions<HAS_AUTH_AND_TIMEOUT> {
         let local = member.local_member(self.settings.security.tls().is_some());
         let has_chroot = !matches!(split_chroot(&self.server).1, "" | "/");
 
-        // Scripts for 0.1.2 may repeat the variable in `--server`. That is safe to accept only if
-        // both options lead to the same znodes.
-        let is_redundant =
-            || equals_variable(&self.server) && !has_chroot && lists_member(&self.server, &local);
-        if self.has_server_option() && !is_redundant() {
+        if self.has_server_option() {
             let conflict = "--config and --server exclude each other";
             return Err(clap::Error::raw(ErrorKind::ArgumentConflict, conflict));
         }

@@ -41,8 +41,8 @@ pub enum Cluster {
     /// The exit code is 0 for yes: the other voters are a quorum, are in sync, can connect to each
     /// other, and have no finding that endangers them. It is 1 for no, and 125 if too few of them
     /// can be asked. It is 3 if they are a quorum and in sync, but the rest was not checked, as for
-    /// a member that runs Apache ZooKeeper or Rookeeper 0.3.0. The output also names what would
-    /// keep the member from coming back. It needs neither reconfigEnabled nor a password.
+    /// a member that runs Apache ZooKeeper. The output also names what would keep the member from
+    /// coming back. It needs neither reconfigEnabled nor a password.
     #[command(after_help = "Example:\n  rookeeper cluster ok-to-stop 2 --server zoo1")]
     OkToStop(ok_to_stop::OkToStop),
 
