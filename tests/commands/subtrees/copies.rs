@@ -29,13 +29,13 @@ fn a_copied_queue_takes_new_items_in_order() {
 }
 
 #[test]
-fn an_export_states_only_the_counters_that_its_children_do_not_imply() {
+fn an_export_states_the_counter_of_a_sequential_parent() {
     let here = Workspace::new();
     here.stdout(QUEUE);
     let counter = |options: &str| {
         here.json(&format!("rookeeper shell export {options} /q"), 0)[0]["counter"].as_u64()
     };
-    assert_eq!([counter(""), counter("--counters")], [None, Some(4)]);
+    assert_eq!([counter(""), counter("--counters")], [Some(4); 2]);
     here.stdout("rookeeper delete /q/queue-0000000003");
     assert_eq!([counter(""), counter("--no-counters")], [Some(4), None]);
     here.expect("rookeeper shell export --counters --no-counters /q", 2, "only one of");

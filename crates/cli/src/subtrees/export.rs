@@ -30,7 +30,7 @@ impl SubtreeCommand for Export {
     async fn execute(&self, context: &Context<'_>) -> CommandResult {
         let counters = self.counters.choose()?;
         let file = self.file.as_ref().filter(|file| *file != "-");
-        let mut export = export_file::begin(file.map(Path::new), counters);
+        let mut export = export_file::begin(file.map(Path::new));
 
         let mut count = 0_u64;
         let mut reader = SubtreeReader::open(context.client, &self.path, counters).await?;

@@ -3,7 +3,6 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use ops::subtree::Counters;
 use platform::file::{self, is_regular, parent};
 use tempfile::SpooledTempFile;
 
@@ -14,14 +13,14 @@ const IN_MEMORY_BYTES: usize = 8 << 20;
 
 /// Starts an export. It is spooled beside its target, or else in the directory for temporary files,
 /// or in memory if neither can be written.
-pub(crate) fn begin(target: Option<&Path>, counters: Counters) -> Export {
+pub(crate) fn begin(target: Option<&Path>) -> Export {
     let beside = target.filter(|path| is_regular(path)).map(|path| parent(path).to_owned());
     let mut folders = beside.into_iter().chain([std::env::temp_dir()]);
     let spool = match folders.find(|folder| tempfile::tempfile_in(folder).is_ok()) {
         Some(folder) => SpooledTempFile::new_in(IN_MEMORY_BYTES, folder),
         None => SpooledTempFile::new(usize::MAX),
     };
-    Export::new(spool, counters)
+    Export::new(spool)
 }
 
 /// Prints an export on stdout.

@@ -200,7 +200,7 @@ pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limi
     }
 
     let znodes = Znodes::from(znodes);
-    let (text, notice) = export::format(&znodes, counters)?;
+    let (text, notice) = export::format(&znodes)?;
     notices.extend(notice);
     let mut reply = json!({ "znodes": znodes.len(), "skipped": skipped, "notices": notices });
     reply["text"] = text.into();

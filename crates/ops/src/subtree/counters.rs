@@ -69,14 +69,17 @@ pub enum Counters {
 }
 
 impl Counters {
-    /// Returns the counter to keep for a znode with this counter and these children, or 0.
-    pub(super) fn select(self, counter: u32, children: &[String]) -> u32 {
-        // The server cannot have assigned a number that the counter has not passed.
-        let is_sequential = |child: &String| sequence_number(child).is_some_and(|it| it < counter);
+    /// Returns the counter to keep for a znode with this counter and these children, if any.
+    pub(super) fn select(self, counter: u32, children: &[String]) -> Option<u32> {
         match self {
-            Counters::All => counter,
-            Counters::Sequential if children.iter().any(is_sequential) => counter,
-            Counters::Sequential | Counters::None => 0,
+            Counters::All => (counter > 0).then_some(counter),
+            Counters::Sequential => {
+                // The server cannot have assigned a number that the counter has not passed. Then
+                // the 0 keeps a copy from deriving its counter from such a name.
+                let lowest = children.iter().filter_map(|child| sequence_number(child)).min()?;
+                Some(if lowest < counter { counter } else { 0 })
+            }
+            Counters::None => None,
         }
     }
 }
@@ -107,7 +110,7 @@ pub(crate) struct Children<'z> {
 
 impl Children<'_> {
     /// Counts a child. Returns false if its ten final digits are not taken for a sequence number.
-    pub(super) fn add(&mut self, path: &str) -> bool {
+    fn add(&mut self, path: &str) -> bool {
         self.count += 1;
         match sequence_number(path) {
             Some(number) if is_other_number(path, number) => return false,
@@ -289,6 +292,9 @@ mod tests {
     #[test]
     fn only_a_number_below_the_counter_marks_a_sequential_parent() {
         let select = |name: &str| Counters::Sequential.select(7, &[name.to_owned()]);
-        assert_eq!(["/n-0000000006", "/n-0000000007", "/plain"].map(select), [7, 0, 0]);
+        assert_eq!(
+            ["/n-0000000006", "/n-0000000007", "/plain"].map(select),
+            [Some(7), Some(0), None]
+        );
     }
 }

@@ -68,7 +68,7 @@ pub async fn read_parent(
 ) -> CommandResult<(NodeCopy, usize)> {
     let (mut copy, _) = read_znode(client, path).await?.ok_or(ReadError::NoNode).for_path(path)?;
     let children = client.children(path).await.for_path(path)?;
-    copy.counter = Some(counters.select(copy.counter.unwrap_or(0), &children.names));
+    copy.counter = counters.select(copy.counter.unwrap_or(0), &children.names);
     let data_bytes = copy.data.as_ref().map_or(0, |data| data.len());
     Ok((copy, data_bytes))
 }
@@ -105,7 +105,7 @@ async fn find(
         names = children.names;
     }
 
-    copy.counter = Some(counters.select(counter, &names));
+    copy.counter = counters.select(counter, &names);
     let is_emptied = counters == Counters::Sequential && counter > 0 && names.is_empty();
 
     // `/zookeeper` belongs to the ensemble and is not copied.

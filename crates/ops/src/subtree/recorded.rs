@@ -27,7 +27,7 @@ pub fn copy_recorded(root: &str, znodes: BTreeMap<String, Znode>, counters: Coun
     let copy = |(path, Znode { data, acl, stat }): (String, Znode)| {
         let path = below(&path);
         let children = children.remove(&path).unwrap_or_default();
-        let counter = Some(counters.select(stat.cversion.cast_unsigned(), &children));
+        let counter = counters.select(stat.cversion.cast_unsigned(), &children);
         let data = data.map(Vec::into_boxed_slice);
         (path, NodeCopy { data, acl: Some(acl.to_vec().into()), version: stat.version, counter })
     };

@@ -39,7 +39,7 @@ pub(super) fn print_export(root: &str, state: State, counters: Counters) -> Comm
     if copy.is_empty() {
         return Err(CommandError::new(format!("{root} was ephemeral; leave out --recursive")));
     }
-    let (text, notice) = export::format(&copy, counters)?;
+    let (text, notice) = export::format(&copy)?;
     print_line(&text);
 
     let skipped = (ephemerals > 0).then(|| format!("ephemeral znodes left out: {ephemerals}"));
