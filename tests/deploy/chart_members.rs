@@ -1,11 +1,15 @@
 //! How the Helm chart's programs read the members, against local servers.
 
+use std::time::Duration;
+
+use cli::common::connection::ConnectionOptions;
 use harness::{ChildProcess, Workspace, ports};
 use image::{Members, read_committed_members};
 
-fn read_members(workspace: &Workspace, options: &str) -> Result<Option<Members>, String> {
-    let mut command = workspace.command(&format!("exec rookeeper \"$@\" {options}"));
-    read_committed_members(command.arg("sh"))
+fn read_members(workspace: &Workspace, timeout_s: u64) -> Result<Option<Members>, String> {
+    let mut connection = ConnectionOptions::for_server(workspace.address.clone());
+    connection.timeout = Some(Duration::from_secs(timeout_s));
+    read_committed_members(&connection)
 }
 
 #[test]
@@ -19,9 +23,9 @@ fn the_members_are_those_that_a_quorum_has_committed() {
     let removal = workspace.stdout("rookeeper cluster remove --json 3");
     let removal: serde_json::Value = serde_json::from_str(&removal).unwrap();
 
-    let members = read_members(&workspace, "").unwrap().unwrap();
+    let members = read_members(&workspace, 60).unwrap().unwrap();
     ensemble.request("kill 2", "server 2 exited").unwrap();
-    let without_quorum = read_members(&workspace, "--timeout 1").unwrap_err();
+    let without_quorum = read_members(&workspace, 1).unwrap_err();
 
     let lines: Vec<String> = serde_json::from_value(removal["lines"].clone()).unwrap();
     assert_eq!(lines.len(), 2);
@@ -32,5 +36,5 @@ fn the_members_are_those_that_a_quorum_has_committed() {
 
 #[test]
 fn a_standalone_server_has_no_members() {
-    assert_eq!(read_members(&Workspace::new(), ""), Ok(None));
+    assert_eq!(read_members(&Workspace::new(), 60), Ok(None));
 }

@@ -1,4 +1,7 @@
 //! An existing `zoo.cfg`. Invalid lines are skipped, because the server reports them.
+//!
+//! `config::ServerConfig` needs a complete and valid file. A plan reads files before they are that,
+//! and a health check must not fail because the file of a running server has been edited.
 
 use std::collections::BTreeMap;
 

@@ -55,8 +55,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("console", &["formats", "ops", "command", "inspect", "httpd", "client", "tls", "tree"]),
     ("sim", &["engine", "node", "storage", "session", "client", "recipes", "tree", "wire", "base"]),
-    ("image", &["platform", "config", "formats", "sasl", "storage", "tree", "zab", "base"]),
     ("capture", &["node", "storage", "tree", "wire", "base"]),
+    (
+        "image",
+        &["platform", "cli", "ops", "config", "formats", "sasl", "storage", "tree", "zab", "base"],
+    ),
     ("devtools", &[]),
     ("scripts", &["tree", "wire", "base"]),
     (

@@ -19,7 +19,7 @@ pub(crate) mod output;
 pub mod owner;
 pub mod runtime;
 pub mod server_config;
-pub(crate) mod session;
+pub mod session;
 pub(crate) mod sync;
 
 use std::sync::OnceLock;

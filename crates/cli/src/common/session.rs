@@ -29,7 +29,10 @@ pub(crate) struct Options {
 }
 
 /// Runs `work` with a session that keeps pinging while the output blocks, and closes the session.
-pub(crate) fn with_session<T>(
+///
+/// # Errors
+/// Returns that of `work`, or the reason why there is no session.
+pub fn with_session<T>(
     connection: &ConnectionOptions,
     work: impl AsyncFnOnce(&Client) -> CommandResult<T>,
 ) -> CommandResult<T> {

@@ -4,7 +4,6 @@ mod certs;
 mod cluster;
 mod four_letter;
 mod limits;
-mod read_members;
 mod sessions;
 mod status;
 
@@ -18,5 +17,4 @@ crate::common::family! {
     #[command(subcommand)] Cluster(cluster::Cluster),
     #[command(name = "4lw")] FourLetterWord(four_letter::FourLetterWord),
     Certs(certs::Arguments),
-    #[command(hide = true)] ReadMembers(read_members::Arguments),
 }

@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use base::ServerId;
+use zab::Quorum;
+
 /// A configuration that a server has activated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Membership {
@@ -13,6 +16,12 @@ pub(crate) struct Membership {
 pub(crate) fn server_ids(lines: &str) -> BTreeSet<u64> {
     let id = |line: &str| line.strip_prefix("server.")?.split_once('=')?.0.parse().ok();
     lines.lines().filter_map(id).collect()
+}
+
+/// True if the `voters` for which `agrees` holds are a quorum. The chart sets no weights.
+pub(crate) fn is_majority(voters: &BTreeSet<u64>, agrees: impl Fn(u64) -> bool) -> bool {
+    let voters = voters.iter().map(|id| ServerId(id.cast_signed())).collect();
+    Quorum::Majority(voters).is_met(|id| agrees(id.0.cast_unsigned()))
 }
 
 impl Membership {
@@ -37,7 +46,8 @@ impl Membership {
     }
 
     pub(super) fn is_quorum(&self, servers: impl Iterator<Item = u8>) -> bool {
-        servers.filter(|id| self.ids.contains(&u64::from(*id))).count() > self.ids.len() / 2
+        let servers = BTreeSet::from_iter(servers.map(u64::from));
+        is_majority(&self.ids, |id| servers.contains(&id))
     }
 }
 

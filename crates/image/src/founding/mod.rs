@@ -14,7 +14,7 @@ mod report;
 mod tests;
 
 use membership::Membership;
-pub(crate) use membership::server_ids;
+pub(crate) use membership::{is_majority, server_ids};
 pub(crate) use report::Report;
 use zab::Identity;
 

@@ -5,14 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::founding::server_ids;
+use crate::founding::{is_majority, server_ids};
 
 /// The name of that znode below `/zookeeper`, without the target.
 pub(crate) const SHRINK_PREFIX: &str = "shrinking-to-";
 
-/// Returns the targets among the children of `/zookeeper`, which are on a line each.
-pub(crate) fn parse_shrinks(children: &str) -> BTreeSet<u8> {
-    children.lines().filter_map(|it| it.strip_prefix(SHRINK_PREFIX)?.parse().ok()).collect()
+/// Returns the targets among the children of `/zookeeper`.
+pub(crate) fn parse_shrinks(children: &[String]) -> BTreeSet<u8> {
+    children.iter().filter_map(|it| it.strip_prefix(SHRINK_PREFIX)?.parse().ok()).collect()
 }
 
 /// Returns why the pod of server `id`, which is no member, never asks for a vote.
@@ -30,15 +30,16 @@ pub(crate) fn describe_orphans(
     lines: &str,
     is_running: impl Fn(u8) -> bool,
 ) -> Option<String> {
-    let voters = Vec::from_iter(server_ids(lines).into_iter().filter_map(|it| it.try_into().ok()));
-    let orphans = voters.iter().filter(|id: &&u8| **id > count && !is_running(**id)).count();
+    let voters = server_ids(lines);
+    let is_orphan = |id: u64| u8::try_from(id).is_ok_and(|id| id > count && !is_running(id));
+    let orphans = voters.iter().filter(|id| is_orphan(**id)).count();
     let all = voters.len();
     let highest = voters.last()?;
 
     let remove = format!("run `/chart/scale.sh before {count} 240` in this pod");
     let remedy = match orphans {
         0 => return None,
-        _ if all - orphans > all / 2 => remove,
+        _ if is_majority(&voters, |id| !is_orphan(id)) => remove,
         _ => format!(
             "keep the claims, and set replicaCount back to {highest}; once the pods are ready, \
              {remove}, and lower it again"
@@ -59,7 +60,8 @@ mod tests {
             ("shrinking-to-3", false),
             ("shrinking-to-3\nshrinking-to-2", true),
         ] {
-            let exclusion = find_exclusion(3, 5, &parse_shrinks(children));
+            let names = Vec::from_iter(children.lines().map(String::from));
+            let exclusion = find_exclusion(3, 5, &parse_shrinks(&names));
             assert_eq!(exclusion.is_some(), is_excluded, "{children}");
         }
     }

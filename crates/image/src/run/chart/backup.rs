@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::admin::{command_on, succeed};
+use super::admin::{command, succeed};
 use super::pod::{self, at};
 use super::volume::remove_dir;
 use crate::Result;
@@ -56,7 +56,7 @@ fn download(system: &System<'_>, release: &Release, path: &str, seconds: u32) ->
 
 /// The sync is a separate command, because the admin port and the client port can differ in TLS.
 fn download_from(system: &System<'_>, host: &str, path: &str) -> Result {
-    let client = || command_on(system, [host.to_owned()]);
+    let client = || command(system, &[host.to_owned()]);
     succeed(client()?.args(["shell", "--stop-on-error", "sync", "/"]).stdout(Stdio::null()))?;
 
     let mut backup = client()?;

@@ -42,7 +42,9 @@ fn dispatch(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
         ("watch", []) => watch::run(system),
         ("live", []) => Ok(probes::live(system)),
         ("ready", [seconds]) => probes::ready(system, parse_number(seconds)?),
-        ("admin", _) => Ok(exec(admin::command(system, &pod::release()?)?.args(&words[1..]))),
+        ("admin", _) => {
+            Ok(exec(admin::command(system, &pod::release()?.hosts())?.args(&words[1..])))
+        }
         ("scale", [phase, count, seconds]) => {
             let phase = Phase::from_str(phase, false).map_err(|_| USAGE)?;
             scale::run(system, phase, parse_number(count)?, parse_number(seconds)?)

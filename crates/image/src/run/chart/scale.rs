@@ -31,12 +31,12 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
     }
 
     let pods = Release { count: installed.max(count), ..pod::release()? };
-    let record_shrink = |target| votes::update_shrinks(system, &pods.hosts(), target, |_| true);
+    let record_shrink = |target| votes::update_shrinks(&pods.hosts(), target, |_| true);
     if phase == Phase::Before && count >= installed {
         // An upgrade that repairs an ensemble must not need a quorum. If there is one, the members
         // are read, because some may have no pod.
         let is_up = beacon::ask_all(&pods, None).iter().any(|it| it.is_serving);
-        let members = is_up.then(|| log_failure(admin::read_members(system, &pods))).flatten();
+        let members = is_up.then(|| log_failure(admin::read_members(&pods))).flatten();
         if members.as_ref().is_none_or(|it| !has_surplus(count, &it.lines)) {
             if members.is_some() {
                 log_failure(record_shrink(None));
@@ -59,14 +59,14 @@ pub(super) fn run(system: &System<'_>, phase: Phase, count: u8, seconds: u32) ->
             return Err("a pod is asking for its vote; waiting".into());
         }
 
-        let lines = admin::read_members(system, &pods)?.lines;
+        let lines = admin::read_members(&pods)?.lines;
         Ok(reconcile(phase, count, &lines, |it| log_failure(apply(system, &pods, it)).is_some()))
     };
 
     if !poll(seconds, BACKOFF, || log_failure(attempt()) == Some(true)) {
         // A shrink that has removed no server must not keep later pods from their votes.
         let is_whole = |lines: &str| (1..=installed).all(|id| lists(lines, id));
-        if admin::read_members(system, &pods).is_ok_and(|it| is_whole(&it.lines)) {
+        if admin::read_members(&pods).is_ok_and(|it| is_whole(&it.lines)) {
             log_failure(record_shrink(None));
         }
         return Err(format!("the members are not servers 1 to {count} after {seconds} s"));
@@ -106,7 +106,7 @@ pub(super) fn apply(system: &System<'_>, pods: &Release, change: Change) -> Resu
         Change::Add(id) => ("add", pods.line(id)),
     };
     let words = ["cluster", verb, "--wait", "20", operand.trim_end()];
-    admin::succeed(admin::command(system, pods)?.args(words))
+    admin::succeed(admin::command(system, &pods.hosts())?.args(words))
 }
 
 /// Fails if a pod reports a problem, or two pods serve different ensembles.

@@ -62,7 +62,7 @@ pub(super) fn run(system: &System<'_>, restore_options: &[String]) -> Result<Exi
 fn select_membership(system: &System<'_>, id: u8) -> Result<Option<String>> {
     let release = pod::release()?;
     let volume = volume::read()?;
-    let read_members = || log_failure(admin::read_members(system, &release));
+    let read_members = || log_failure(admin::read_members(&release));
     let decision = match pod::read(STOPPED) {
         Ok(reason) => Decision::Hold(reason),
         Err(_) => decide(&release, id, &volume, &beacon::ask_all(&release, None), read_members),

@@ -6,9 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fs, thread};
 
-use super::admin::{self, capture, command_on};
+use cli::common::session::with_session;
+use ops::PathContext;
+
 use super::pod::{self, at};
-use super::{beacon, scale};
+use super::{admin, beacon, scale};
 use crate::Result;
 use crate::founding::{Release, lists};
 use crate::run::log;
@@ -20,6 +22,9 @@ use crate::tasks::votes::{SHRINK_PREFIX, find_exclusion, parse_shrinks};
 /// shrink can go before this pod has the new `replicaCount`.
 const HAS_FINISHED: &str = "/tmp/vote-settled";
 
+/// The parent of the znodes that record a shrink.
+const PARENT: &str = "/zookeeper";
+
 const BACKOFF: Duration = Duration::from_secs(2);
 
 /// Set before the pod looks for a shrink. A shrink that begins later waits until it is cleared.
@@ -29,26 +34,34 @@ pub(super) fn is_asking() -> bool {
     IS_ASKING.load(Ordering::SeqCst)
 }
 
-fn read_shrinks(system: &System<'_>, hosts: &[String]) -> Result<BTreeSet<u8>> {
-    let children = capture(command_on(system, hosts.to_vec())?.args(["ls", "/zookeeper"]));
-    Ok(parse_shrinks(&at("cannot list /zookeeper", children)?))
+fn read_shrinks(hosts: &[String]) -> Result<BTreeSet<u8>> {
+    let children = with_session(&admin::connection(hosts)?, async |client| {
+        client.children(PARENT).await.for_path(PARENT)
+    });
+    let children = children.map_err(|error| format!("cannot list {PARENT}: {}", error.text))?;
+    Ok(parse_shrinks(&children.names))
 }
 
 /// Records the target of a shrink that `begins`, and removes the others that are over.
 pub(super) fn update_shrinks(
-    system: &System<'_>,
     hosts: &[String],
     begins: Option<u8>,
     is_over: impl Fn(u8) -> bool,
 ) -> Result {
-    let known = read_shrinks(system, hosts)?;
-    let created = begins.filter(|it| !known.contains(it)).map(|it| ("create", it));
-    let ended = known.iter().copied().filter(|it| Some(*it) != begins && is_over(*it));
-    for (verb, target) in created.into_iter().chain(ended.map(|it| ("delete", it))) {
-        let path = format!("/zookeeper/{SHRINK_PREFIX}{target}");
-        at(&path, capture(command_on(system, hosts.to_vec())?.args([verb, &path])))?;
-    }
-    Ok(())
+    let path_of = |target: u8| format!("{PARENT}/{SHRINK_PREFIX}{target}");
+    let updated = with_session(&admin::connection(hosts)?, async |client| {
+        let known = parse_shrinks(&client.children(PARENT).await.for_path(PARENT)?.names);
+
+        if let Some(path) = begins.filter(|it| !known.contains(it)).map(path_of) {
+            client.create(&path, b"").await.for_path(&path)?;
+        }
+        for path in known.into_iter().filter(|it| Some(*it) != begins && is_over(*it)).map(path_of)
+        {
+            client.delete(&path).await.for_path(&path)?;
+        }
+        Ok(())
+    });
+    updated.map_err(|error| format!("cannot update the record of a shrink: {}", error.text))
 }
 
 /// Whenever the server serves, asks for its vote until it has one, and ends the shrinks whose
@@ -71,7 +84,7 @@ pub(super) fn run(system: &System<'_>, id: u8) {
             asked?;
         }
 
-        update_shrinks(system, &[release.host(id)], None, |target| count <= target)?;
+        update_shrinks(&[release.host(id)], None, |target| count <= target)?;
         handled_count = Some(count);
         Result::Ok(())
     };
@@ -90,9 +103,9 @@ fn ask(system: &System<'_>, release: &Release, id: u8) -> Result {
     // This server has applied all committed changes after the sync that reading the members sends.
     let own = [release.host(id)];
     let finish = || at(HAS_FINISHED, fs::write(HAS_FINISHED, ""));
-    if lists(&admin::read_members_from(system, release, &own)?.lines, id) {
+    if lists(&admin::read_members_from(release, &own)?.lines, id) {
         return finish();
-    } else if let Some(reason) = find_exclusion(id, release.count, &read_shrinks(system, &own)?) {
+    } else if let Some(reason) = find_exclusion(id, release.count, &read_shrinks(&own)?) {
         return finish().and(Err(reason));
     } else if id > release.count {
         return Err(format!("server {id} has no vote, because replicaCount is {}", release.count));
