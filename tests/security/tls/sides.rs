@@ -198,7 +198,10 @@ fn doctor_checks_the_certificate_of_each_side() -> Result<()> {
         report.contains("for dialing: CN=inside") && !report.contains("refuses this"),
         "{report}"
     );
-    ensure!(report.contains("server.trustStore.location decides who may connect"), "{report}");
+    ensure!(
+        report.contains("only ssl.quorum.server.trustStore decides who may connect"),
+        "{report}"
+    );
     ensure!(!report.contains("no effect"), "{report}");
 
     let report = doctor("/client.keyStore/d", 1);
