@@ -59,8 +59,7 @@ impl fmt::Display for Chunk {
             Port::Election => "election",
         };
         let Chunk { at_ms, connection, from, to, .. } = self;
-        write!(f, "{at_ms} {port} {connection} {from}>{to} ")?;
-        self.bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        write!(f, "{at_ms} {port} {connection} {from}>{to} {}", hex::encode(&self.bytes))
     }
 }
 
@@ -80,19 +79,13 @@ impl FromStr for Chunk {
         };
         let (from, to) = direction.split_once('>').ok_or(ParseChunkError)?;
 
-        let byte = |pair: &[u8]| {
-            let text = str::from_utf8(pair).ok().filter(|text| text.len() == 2)?;
-            u8::from_str_radix(text, 16).ok()
-        };
-        let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).map(byte).collect();
-
         Ok(Chunk {
             at_ms: at_ms.parse().map_err(|_| ParseChunkError)?,
             port,
             connection: connection.parse().map_err(|_| ParseChunkError)?,
             from: from.parse().map_err(|_| ParseChunkError)?,
             to: to.parse().map_err(|_| ParseChunkError)?,
-            bytes: bytes.ok_or(ParseChunkError)?,
+            bytes: hex::decode(digits).map_err(|_| ParseChunkError)?,
         })
     }
 }

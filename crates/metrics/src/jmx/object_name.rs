@@ -1,16 +1,13 @@
 //! Patterns of JMX object names, with which a rule file includes and excludes beans.
 
-use regex_lite::{Regex, RegexBuilder};
+use wildmatch::WildMatch;
 
 use super::bean::{Bean, DOMAIN};
-
-/// The limit on the memory of a compiled name, and so on the time that it takes per character.
-const COMPILED_BYTES_MAX: usize = 64 << 10;
 
 /// `domain:key=value,...`. The domain and the values may have the wildcards `*` and `?`.
 pub(super) struct ObjectName {
     is_own_domain: bool,
-    properties: Vec<(String, Regex)>,
+    properties: Vec<(String, WildMatch)>,
     /// True if `*` stands among the properties, so that a bean may have more.
     is_open: bool,
 }
@@ -22,11 +19,11 @@ impl ObjectName {
         let (domain, list) = text.split_once(':').ok_or_else(invalid)?;
 
         // The names of other domains may have a syntax that is not needed here, such as quotes.
-        let is_own_domain = compile_wildcards(domain)?.is_match(DOMAIN);
+        let is_own_domain = WildMatch::new(domain).matches(DOMAIN);
         let mut name = ObjectName { is_own_domain, properties: Vec::new(), is_open: false };
         for property in list.split(',').filter(|_| is_own_domain) {
             match property.split_once('=') {
-                Some((key, value)) => name.properties.push((key.into(), compile_wildcards(value)?)),
+                Some((key, value)) => name.properties.push((key.into(), WildMatch::new(value))),
                 None if property == "*" => name.is_open = true,
                 None => return Err(invalid()),
             }
@@ -35,20 +32,13 @@ impl ObjectName {
     }
 
     pub(super) fn matches(&self, bean: &Bean) -> bool {
-        let has_property = |(key, pattern): &(String, Regex)| {
-            bean.properties().any(|(own, value)| own == *key && pattern.is_match(value))
+        let has_property = |(key, pattern): &(String, WildMatch)| {
+            bean.properties().any(|(own, value)| own == *key && pattern.matches(value))
         };
         self.is_own_domain
             && (self.is_open || self.properties.len() == bean.names.len())
             && self.properties.iter().all(has_property)
     }
-}
-
-fn compile_wildcards(text: &str) -> Result<Regex, String> {
-    let pattern = regex_lite::escape(text).replace(r"\*", ".*").replace(r"\?", ".");
-    let compiled =
-        RegexBuilder::new(&format!("^{pattern}$")).size_limit(COMPILED_BYTES_MAX).build();
-    compiled.map_err(|error| format!("an object name is not supported: {error}"))
 }
 
 #[cfg(test)]
