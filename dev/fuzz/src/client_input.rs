@@ -34,7 +34,7 @@ pub(crate) fn histories() -> Vec<Vec<u8>> {
         "path=%2Fa&depth=subtree&since=1h30m&values=true",
         "path=/&at=2026-12-26T14:00:00.5Z",
         "Sat Dec 26 14:00:00 UTC 2026",
-        "@1798290000",
+        "12/26/26, 2:00:00 PM +01:00",
     ];
     assert!(texts.iter().all(|it| inspect::history::fuzz(it.as_bytes())), "an example is invalid");
     texts.into_iter().map(Vec::from).chain(backups().into_iter().take(1)).collect()

@@ -122,7 +122,11 @@ fn missing_and_damaged_files_are_errors_and_later_history_stays_readable() {
     assert_eq!(workspace.stdout(&history("--at 0x6")), "two");
     assert_eq!(workspace.stdout(&history("--at now")), "three");
     workspace.expect(&history("--at now"), 0, "if it is a copy");
-    workspace.expect(&format!("TZ=Europe/Berln {}", history("--at 0:00")), 2, "no known time zone");
+    workspace.expect(
+        &format!("TZ=Europe/Berln {}", history("--at 2026-03-01")),
+        2,
+        "no known time zone",
+    );
     workspace.expect("rookeeper history /a --data-dir data/version-2", 1, "contains version-2");
 }
 

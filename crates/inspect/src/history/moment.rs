@@ -1,14 +1,16 @@
 //! Moments as users type them, and as messages show them.
+//!
+//! A time is in ISO 8601, or in a form that one of our commands prints, so that it can be pasted.
 
 use std::fmt;
 use std::str::FromStr;
 use std::sync::LazyLock;
 
 use base::Zxid;
-use jiff::civil::{Date, DateTime, Time};
-use jiff::fmt::temporal::{DateTimeParser, Pieces, PiecesOffset};
+use jiff::civil::DateTime;
+use jiff::fmt::temporal::{DateTimeParser, Pieces};
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Span, Timestamp, Zoned};
+use jiff::{Span, Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
 use wire::TxnHeader;
 
@@ -20,6 +22,10 @@ static ZONE: LazyLock<TimeZone> = LazyLock::new(TimeZone::system);
 
 const EXPECTED: &str = "expected a zxid such as 0x30000002a, a time such as \"2026-03-01 14:30\" \
                         or 2026-03-01T14:30:00Z, or an age such as 10m";
+
+/// The dates of Java that `stat`, `txnlog` and `purge` print, without their zone.
+const JAVA_FORMS: [&str; 3] =
+    ["%a %b %d %H:%M:%S %Y", "%m/%d/%y, %I:%M:%S %p", "%b %d, %Y, %I:%M:%S %p"];
 
 /// A place in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,54 +47,25 @@ impl Moment {
 
     /// Parses a moment. An age counts from `now`, whose zone applies unless the text has one.
     fn parse(text: &str, now: &Zoned) -> Result<Moment> {
-        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let lower = text.to_ascii_lowercase();
+        let lower = text.trim().to_ascii_lowercase();
         // A `Point` prints its time after its zxid.
         if let Ok(zxid) = parse_zxid(lower.split(" (").next().unwrap_or_default()) {
             return Ok(Moment::Zxid(zxid));
         }
-        let time = parse_absolute(&text, now.time_zone()).or_else(|| parse_age(&lower, now));
-        Ok(Moment::Time(time.map_or_else(|| parse_civil(&text, now), Ok)?.as_millisecond()))
+
+        let time = match parse_age(&lower, now).or_else(|| parse_instant(text)) {
+            Some(time) => time,
+            None => parse_civil(text, now.time_zone())?,
+        };
+        Ok(Moment::Time(time.as_millisecond()))
     }
 }
 
-fn parse_absolute(text: &str, local: &TimeZone) -> Option<Timestamp> {
-    if let Some(seconds) = text.strip_prefix('@') {
-        return Timestamp::UNIX_EPOCH
-            .checked_add(format!("PT{seconds}S").parse::<SignedDuration>().ok()?)
-            .ok();
-    }
-
-    // RFC 2822 reads CST as a zone of the United States, and any name that it lacks as UTC.
-    let has_offset = text.split(" (").next()?.rsplit(' ').next()?.starts_with(['+', '-']);
-    let zoned = text
-        .parse::<Zoned>()
-        .ok()
-        .or_else(|| jiff::fmt::rfc2822::parse(text).ok().filter(|_| has_offset));
-
-    // Go prints the zone's name after the offset.
-    let named = text
-        .rsplit_once(' ')
-        .filter(|(_, name)| name.len() > 2 && name.bytes().all(|it| it.is_ascii_uppercase()));
-    let attached = named.map_or(text, |(time, _)| time).replace(" +", "+").replace(" -", "-");
-    let name = named.map(|(_, name)| name);
-    zoned.map(|it| it.timestamp()).or_else(|| parse_with_offset(&attached, name, local))
-}
-
-/// Parses a time with an offset, unless a zone in brackets or the zone's `name` contradicts the
-/// offset. A name whose offset is not known here is ignored.
-fn parse_with_offset(text: &str, name: Option<&str>, local: &TimeZone) -> Option<Timestamp> {
-    let time = text.parse().ok()?;
-    let pieces = Pieces::parse(text).ok()?;
-    let zone = match name {
-        None => pieces.to_time_zone().ok().flatten(),
-        Some("UTC" | "GMT") => Some(TimeZone::UTC),
-        Some(_) if matches!(pieces.offset(), Some(PiecesOffset::Zulu)) => return None,
-        // Zones with different offsets share these.
-        Some("CST" | "CDT" | "IST" | "PST") => None,
-        Some(name) => (local.to_offset_info(time).abbreviation() == name).then(|| local.clone()),
-    };
-    zone.is_none_or(|it| pieces.to_numeric_offset() == Some(it.to_offset(time))).then_some(time)
+/// Parses a time that means the same on every machine and at every call, to milliseconds.
+pub(crate) fn parse_fixed_time(text: &str) -> Option<i64> {
+    let has_zone = split_zone(text).1.is_some();
+    let time = if has_zone { parse_civil(text, &ZONE).ok() } else { parse_instant(text) };
+    time.map(Timestamp::as_millisecond)
 }
 
 fn parse_age(text: &str, now: &Zoned) -> Option<Timestamp> {
@@ -101,30 +78,24 @@ fn parse_age(text: &str, now: &Zoned) -> Option<Timestamp> {
     now.checked_sub(age.abs()).ok().map(|it| it.timestamp())
 }
 
-/// Parses a date, a time of day or both, with an optional name of a zone.
-fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
-    let mut words: Vec<&str> = text.split(' ').collect();
-    let is_half_day = |word: &str| ["am", "pm"].iter().any(|it| word.eq_ignore_ascii_case(it));
-    let clock = words.iter().rposition(|word| {
-        word.contains(':') && word.starts_with(|it: char| it.is_ascii_digit()) || is_half_day(word)
-    });
-    let is_name = |index: &usize| {
-        words.get(*index).is_some_and(|it| it.starts_with(|it: char| !it.is_ascii_digit()))
-    };
-    let name = clock.map(|index| index + 1).filter(is_name).map(|index| words.remove(index));
+/// Parses RFC 3339, which may end with a zone in brackets.
+fn parse_instant(text: &str) -> Option<Timestamp> {
+    let text = text.trim();
+    // `Timestamp` would ignore a zone that contradicts the offset.
+    match text.contains('[') {
+        true => text.parse::<Zoned>().ok().map(|it| it.timestamp()),
+        false => text.parse().ok(),
+    }
+}
 
-    // Abbreviations such as CST are ambiguous, so only those of the local zone count.
-    let named = name.and_then(|name| match name.to_ascii_uppercase().as_str() {
-        "UTC" | "UT" | "GMT" | "Z" => Some(TimeZone::UTC),
-        // Many zones have an offset such as +03 as their abbreviation.
-        _ if name.starts_with(['+', '-']) => DateTimeParser::new().parse_time_zone(name).ok(),
-        _ => TimeZone::get(name).ok().filter(|_| name.contains('/')),
-    });
+/// Parses a date and a time of day. They are `local`, unless a word after them names a zone.
+fn parse_civil(text: &str, local: &TimeZone) -> Result<Timestamp> {
+    let (date_time, name) = split_zone(text);
+    let civil = parse_date_time(&date_time).ok_or(EXPECTED)?;
+
+    let named = name.and_then(find_zone);
     let abbreviation = name.filter(|_| named.is_none());
-    let zone = named.unwrap_or_else(|| now.time_zone().clone());
-
-    let today = zone.to_datetime(now.timestamp()).date();
-    let civil = parse_date_time(&words.join(" "), today).ok_or(EXPECTED)?;
+    let zone = named.as_ref().unwrap_or(local);
     if zone.is_unknown() && std::env::var_os("TZ").is_some() {
         return Err(
             "TZ names no known time zone; correct it, or add an offset, such as +01:00".into()
@@ -136,6 +107,8 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
         let advice = "that time is repeated or skipped in its zone; add an offset, such as +01:00";
         return candidates.unambiguous().map_err(|_| advice.to_owned());
     };
+
+    // Abbreviations such as CST are ambiguous, so only those of the local zone count.
     let mut times = [candidates.earlier(), candidates.later()].into_iter().flatten();
     let found = times.find(|it| {
         zone.to_datetime(*it) == civil
@@ -144,62 +117,40 @@ fn parse_civil(text: &str, now: &Zoned) -> Result<Timestamp> {
     found.ok_or_else(|| format!("{name} is not the local time zone; use an offset, such as +01:00"))
 }
 
-fn parse_date_time(text: &str, today: Date) -> Option<DateTime> {
-    // The forms of Java's `Date`, which `stat` prints, of date(1), of `txnlog` and `purge`, and of
-    // RFC 2822. Syslog's has no year.
-    let forms = [
-        "%a %b %d %H:%M:%S %Y",
-        "%a %b %d %I:%M:%S %p %Y",
-        "%a %d %b %Y %I:%M:%S %p",
-        "%m/%d/%y, %I:%M:%S %p",
-        "%b %d, %Y, %I:%M:%S %p",
-        "%a, %d %b %Y %H:%M:%S",
-        "%a, %d %b %Y %H:%M",
-        "%d %b %Y %H:%M:%S",
-        "%d %b %Y %H:%M",
-    ];
-
-    let syslog =
-        || DateTime::strptime("%Y %b %d %H:%M:%S", format!("{} {text}", today.year())).ok();
-    if let Some(civil) =
-        forms.iter().find_map(|it| DateTime::strptime(it, text).ok()).or_else(syslog)
-    {
-        return Some(civil);
-    }
-
-    let text = text.to_ascii_lowercase().replace('/', "-").replace(',', ".");
-    let text = text.replace(" am", "am").replace(" pm", "pm");
-    let separator = if text.starts_with("today") || text.contains("yesterday") || text.contains(' ')
-    {
-        ' '
-    } else {
-        't'
-    };
-    let (day, clock) = match text.split_once(separator) {
-        Some(both) => both,
-        None if text.contains(':') => ("today", text.as_str()),
-        None => (text.as_str(), "0:00"),
+/// Takes out the word that names a zone. It follows the time of day, but `stat` puts the year last.
+fn split_zone(text: &str) -> (String, Option<&str>) {
+    let mut words: Vec<&str> = text.split_whitespace().collect();
+    let is_name = |word: &str| {
+        !word.starts_with(|it: char| it.is_ascii_digit())
+            && !["AM", "PM"].iter().any(|it| word.eq_ignore_ascii_case(it))
     };
 
-    let date = match day {
-        "today" => today,
-        "yesterday" => today.yesterday().ok()?,
-        _ if day.find('-') == Some(4) => Date::strptime("%Y-%m-%d", day).ok()?,
-        _ => return None,
-    };
-    let forms = ["%H:%M:%S%.f", "%H:%M", "%I:%M:%S%p", "%I:%M%p"];
-    Some(date.to_datetime(forms.iter().find_map(|it| Time::strptime(it, clock).ok())?))
+    let clock = words.iter().position(|word| word.contains(':')).unwrap_or(words.len());
+    let index = (clock + 1..words.len()).find(|index| is_name(words[*index]));
+    let name = index.map(|index| words.remove(index));
+    (words.join(" "), name)
 }
 
-/// Parses a time that means the same on every machine and at every call, to milliseconds.
-pub(crate) fn parse_fixed_time(text: &str) -> Option<i64> {
-    let elsewhere = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::fixed(jiff::tz::Offset::MIN));
-    match (text.parse(), Moment::parse(text, &elsewhere)) {
-        (Ok(Moment::Time(ms)), Ok(Moment::Time(other))) => (ms == other).then_some(ms),
-        // The abbreviation of the local zone, which another zone refuses.
-        (Ok(Moment::Time(ms)), Err(_)) => Some(ms),
+/// The zone of an offset, of UTC or of a name such as `Europe/Berlin`.
+fn find_zone(name: &str) -> Option<TimeZone> {
+    match name.to_ascii_uppercase().as_str() {
+        "UTC" | "GMT" | "Z" => Some(TimeZone::UTC),
+        // The database also has some abbreviations, such as EST.
+        _ if name.contains('/') || name.starts_with(['+', '-']) => {
+            DateTimeParser::new().parse_time_zone(name).ok()
+        }
         _ => None,
     }
+}
+
+fn parse_date_time(text: &str) -> Option<DateTime> {
+    let Ok(pieces) = Pieces::parse(text) else {
+        return JAVA_FORMS.iter().find_map(|form| DateTime::strptime(form, text).ok());
+    };
+
+    // `DateTime` would ignore an offset or a zone.
+    let is_civil = pieces.offset().is_none() && pieces.time_zone_annotation().is_none();
+    is_civil.then(|| pieces.date().to_datetime(pieces.time().unwrap_or_default()))
 }
 
 impl FromStr for Moment {
@@ -269,22 +220,38 @@ mod tests {
         for text in [
             "2026-12-26 14:00",
             " 2026-12-26\t14:00:00,000\r",
-            "2026/12/26 14:00:00",
             "2026-12-26T14:00",
             "2026-12-26T13:00:00Z",
             "2026-12-26 13:00 UTC",
             "2026-12-26 08:00:00 -0500",
+            "2026-12-26 21:00 Asia/Shanghai",
             "2026-12-26 14:00 CET",
             "2026-12-26 14:00 cet",
             "Sat Dec 26 14:00:00 CET 2026",
-            "Sat, 26 Dec 2026 13:00:00 GMT",
-            "26 Dec 2026 14:00 CET",
-            "Sat, 26 Dec 2026 21:00:00 +0800",
             "Sat Dec 26 16:00:00 +03 2026",
             "12/26/26, 2:00:00\u{202f}PM CET",
             "12/26/26, 6:45:00 PM +0545",
             "Dec 26, 2026, 2:00:00 PM",
             "20261226T130000Z",
+            "90m",
+            "-1h30m",
+            "1.5h",
+            "90 minutes ago",
+            &show_time(ms),
+        ] {
+            assert_eq!(parse(text), Ok(Moment::Time(ms)), "{text}");
+        }
+        assert_eq!(parse("2026-12-26").unwrap(), parse("2026-12-26 00:00").unwrap());
+        assert_eq!([parse("0X1F"), parse("31")].map(Result::unwrap), [Moment::Zxid(Zxid(31)); 2]);
+    }
+
+    #[test]
+    fn another_spelling_is_refused_with_examples() {
+        for text in [
+            "2026/12/26 14:00:00",
+            "Sat, 26 Dec 2026 13:00:00 GMT",
+            "26 Dec 2026 14:00 CET",
+            "Sat, 26 Dec 2026 21:00:00 +0800",
             "15:00 +02:00",
             "14:00",
             "14:00:00",
@@ -296,18 +263,10 @@ mod tests {
             "2026-12-26 13:00:00 +0000 UTC",
             "Dec 26 14:00:00",
             "@1798290000.0",
-            "90m",
-            "-1h30m",
-            "1.5h",
-            "90 minutes ago",
-            &format!("@{}", ms / 1000),
-            &show_time(ms),
+            "yesterday 15:30",
         ] {
-            assert_eq!(parse(text), Ok(Moment::Time(ms)), "{text}");
+            assert_eq!(parse(text), Err(EXPECTED.to_owned()), "{text}");
         }
-        assert_eq!(parse("yesterday 15:30").unwrap(), parse("1d").unwrap());
-        assert_eq!(parse("2026-12-26").unwrap(), parse("0:00").unwrap());
-        assert_eq!([parse("0X1F"), parse("31")].map(Result::unwrap), [Moment::Zxid(Zxid(31)); 2]);
     }
 
     #[test]
@@ -315,11 +274,19 @@ mod tests {
         for zones in ["Z CET", "Z EST", " +0000 CET", " +0100 UTC", "+01:00 GMT", "+01:00[UTC]"] {
             assert!(parse(&format!("2026-12-26 14:00{zones}")).is_err(), "{zones}");
         }
-        for zones in ["Z UTC", " +0100 CET", " -0500 EST", "Z[+01:00]", "+01:00[No/Zone]"] {
+        for zones in ["Z[+01:00]", "+01:00[Europe/Berlin]"] {
             assert!(parse(&format!("2026-12-26 14:00{zones}")).is_ok(), "{zones}");
         }
-        let chicago = Timestamp::UNIX_EPOCH.to_zoned(TimeZone::posix("CST6").unwrap());
-        assert!(Moment::parse("2026-12-26 14:00 +0800 CST", &chicago).is_ok());
+    }
+
+    #[test]
+    fn a_fixed_time_needs_a_zone() {
+        for text in ["1970-01-01T00:00:01Z", "1970-01-01 01:00:01 +01:00"] {
+            assert_eq!(parse_fixed_time(text), Some(1000), "{text}");
+        }
+        for text in ["1970-01-01 00:00:01", "1970-01-01", "10m", "now", "0x1"] {
+            assert_eq!(parse_fixed_time(text), None, "{text}");
+        }
     }
 
     #[test]
