@@ -57,7 +57,7 @@ impl LimitsPlace {
     /// The rules of [`saved`](Self::saved).
     #[must_use]
     pub fn saved_rules(&self) -> Vec<LimitRule> {
-        self.saved().and_then(|bytes| limits_file::parse(&bytes).ok()).unwrap_or_default()
+        self.saved().and_then(|bytes| parse_saved(&bytes).ok()).unwrap_or_default()
     }
 
     fn read_file(&self, path: &Path) -> io::Result<Vec<u8>> {
@@ -75,6 +75,36 @@ impl LimitsPlace {
         match file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 {
             ..=FILE_BYTES_MAX => Ok(bytes),
             _ => Err(io::Error::other(format!("larger than {FILE_BYTES_MAX} bytes"))),
+        }
+    }
+}
+
+/// Parses the copy, which has the bytes of a file that any release has accepted. That may be UTF-16
+/// without a mark, or have a Ctrl-Z. Refusing it would lift the limits that were in force.
+fn parse_saved(bytes: &[u8]) -> Result<Vec<LimitRule>, String> {
+    let mark: &[u8] = match bytes {
+        [1..0x80, 0, ..] => b"\xff\xfe",
+        [0, 1..0x80, ..] => b"\xfe\xff",
+        _ => b"",
+    };
+    let text = formats::text::decode_lossy(&[mark, bytes].concat());
+    limits_file::parse(text.replace(['\0', '\x1a'], "").as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_saved_copy_opens_in_encodings_that_are_refused_in_the_file() {
+        let text = "all watches=9\r\n";
+        let utf16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
+        let copies: [Vec<u8>; 3] =
+            [utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), format!("{text}\x1a").into()];
+
+        for bytes in copies {
+            assert!(limits_file::parse(&bytes).is_err());
+            assert_eq!(parse_saved(&bytes), limits_file::parse(text.as_bytes()));
         }
     }
 }
