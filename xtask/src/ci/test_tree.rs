@@ -21,7 +21,7 @@ const OWN_PROGRAMS: [&str; 3] = ["build", "configuration", "portable"];
 pub(super) const SLOW_PROGRAM: &str = "binary_id(=rookeeper::slow)";
 
 fn sources() -> Result<Vec<PathBuf>> {
-    files(&["tests/*.rs", ":!tests/fast.rs", ":!tests/slow.rs", ":!tests/release/fixtures"])
+    files(&["tests/*.rs", ":!tests/fast.rs", ":!tests/slow.rs"])
 }
 
 /// The suite of a source file. The root of a program or of a module stands for its folder.

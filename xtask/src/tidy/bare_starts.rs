@@ -9,8 +9,8 @@ use super::{SOURCES, files, text};
 /// The folders of test code, by name.
 const CHECKED: &[&str] = &["dev", "tests"];
 
-/// `portable` cannot use the harness, which needs Linux, and a release's fixtures are never edited.
-const EXEMPT: &[&str] = &["tests/portable", "tests/release/fixtures"];
+/// `portable` cannot use the harness, which needs Linux.
+const EXEMPT: &str = "tests/portable";
 
 /// What the argument of `Command::new` contains if it is the product, in lower case.
 const NAMES: &[&str] = &["binary", "rookeeper"];
@@ -27,7 +27,7 @@ pub(super) fn check() -> Result<Vec<String>> {
 
 fn of_file(file: &Path, source: &str) -> Vec<String> {
     let is_checked = file.iter().any(|part| CHECKED.iter().any(|folder| part == *folder));
-    if !is_checked || EXEMPT.iter().any(|folder| file.starts_with(folder)) {
+    if !is_checked || file.starts_with(EXEMPT) {
         return Vec::new();
     }
 
