@@ -111,7 +111,7 @@ fn choose_format(path: &Path, text: &str, warnings: &mut Vec<String>) -> Format 
 enum Shape {
     /// It starts like an object or an array.
     Json,
-    /// It has a line `---`, or nests a line below `key:`.
+    /// It starts a document with `---`, or has a value on the lines below its key.
     Yaml,
     /// It has only `key: value`, which is valid both in YAML and in properties.
     Colons,
@@ -126,15 +126,8 @@ fn find_shape(text: &str) -> Shape {
 
     let lines = text.lines().map(|line| line.split(" #").next().unwrap_or(line).trim_end());
     let lines = Vec::from_iter(lines.filter(|line| !line.is_empty() && !line.starts_with('#')));
-    let has_colon = |line: &str| {
-        let key = line.split_once(": ").map(|(key, _)| key).or(line.strip_suffix(':'));
-        key.is_some_and(|key| !key.contains('='))
-    };
-
-    let nests = |pair: &[&str]| {
-        pair[0].ends_with(':') && !pair[0].contains('=') && pair[1].starts_with([' ', '\t', '-'])
-    };
-    if lines.contains(&"---") || lines.windows(2).any(nests) {
+    let starts_document = |line: &&str| line.split([' ', '\t']).next() == Some("---");
+    if lines.iter().any(starts_document) || lines.windows(2).any(|it| nests(it[0], it[1])) {
         return Shape::Yaml;
     }
 
@@ -146,6 +139,28 @@ fn find_shape(text: &str) -> Shape {
         }
         _ => Shape::Other,
     }
+}
+
+/// True if the line starts with a key and a colon, as YAML needs them.
+fn has_colon(line: &str) -> bool {
+    let ends_key = |(at, _): &(usize, &str)| line[at + 1..].chars().next().is_none_or(is_blank);
+    line.match_indices(':').find(ends_key).is_some_and(|(at, _)| !line[..at].contains('='))
+}
+
+/// True if the value of the key on `line` goes on in `next`, as it does only in YAML.
+fn nests(line: &str, next: &str) -> bool {
+    let is_indented = next.starts_with(is_blank);
+    let continues = match line.rsplit(is_blank).next().unwrap_or(line) {
+        last if last.ends_with(':') => is_indented || next.starts_with('-'),
+        "|" | "|-" | "|+" | ">" | ">-" | ">+" | "[" | "{" => is_indented,
+        // Properties may be indented too, and a backslash continues their line.
+        last => is_indented && !last.ends_with('\\') && !next.contains([':', '=']),
+    };
+    has_colon(line) && continues
+}
+
+fn is_blank(character: char) -> bool {
+    matches!(character, ' ' | '\t')
 }
 
 /// Returns the reason to refuse a key that makes its document depend on a Spring profile.

@@ -140,6 +140,23 @@ fn flat_yaml_is_recognized_without_a_file_name() {
 }
 
 #[test]
+fn yaml_that_goes_on_below_its_key_needs_no_extension() {
+    for name in ["-", "settings"] {
+        check(name, "cert: >-\n  x\n  y==\n", &["cert=x y=="]);
+        check(name, "a: [\n  x,\n  y\n  ]\n", &["a[0]=x", "a[1]=y"]);
+        check(name, "a: long\n  text\n", &["a=long text"]);
+        check(name, "--- !!map\na: \"1\"\n", &["a=1"]);
+    }
+
+    assert_eq!(read("settings", "a: x,\\\n  y\n  b: 2\n").0, ["a=x,y", "b=2"]);
+}
+
+#[test]
+fn a_tab_after_the_colon_does_not_turn_piped_yaml_into_properties() {
+    assert_eq!(read("-", "a:\t[x, y]\nb: \"z\"\n").0, ["a[0]=x", "a[1]=y", "b=z"]);
+}
+
+#[test]
 fn no_key_or_value_changes_without_a_warning() {
     for (name, text, setting, warning) in [
         ("-", "a: 1\nport: 80 # http", "port=80", "read as YAML, but properties can look"),
