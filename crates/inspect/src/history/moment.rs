@@ -23,9 +23,16 @@ static ZONE: LazyLock<TimeZone> = LazyLock::new(TimeZone::system);
 const EXPECTED: &str = "expected a zxid such as 0x30000002a, a time such as \"2026-03-01 14:30\" \
                         or 2026-03-01T14:30:00Z, or an age such as 10m";
 
-/// The dates of Java that `stat`, `txnlog` and `purge` print, without their zone.
-const JAVA_FORMS: [&str; 3] =
-    ["%a %b %d %H:%M:%S %Y", "%m/%d/%y, %I:%M:%S %p", "%b %d, %Y, %I:%M:%S %p"];
+/// The forms beside ISO 8601, without their zone.
+const OTHER_FORMS: [&str; 5] = [
+    // People leave out the leading zeros that ISO 8601 demands.
+    "%Y-%m-%d %H:%M",
+    "%Y-%m-%d %H:%M:%S",
+    // `stat`, `txnlog` and `purge` print these, as Java does.
+    "%a %b %d %H:%M:%S %Y",
+    "%m/%d/%y, %I:%M:%S %p",
+    "%b %d, %Y, %I:%M:%S %p",
+];
 
 /// A place in the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,7 +152,7 @@ fn find_zone(name: &str) -> Option<TimeZone> {
 
 fn parse_date_time(text: &str) -> Option<DateTime> {
     let Ok(pieces) = Pieces::parse(text) else {
-        return JAVA_FORMS.iter().find_map(|form| DateTime::strptime(form, text).ok());
+        return OTHER_FORMS.iter().find_map(|form| DateTime::strptime(form, text).ok());
     };
 
     // `DateTime` would ignore an offset or a zone.
@@ -223,6 +230,7 @@ mod tests {
             "2026-12-26T14:00",
             "2026-12-26T13:00:00Z",
             "2026-12-26 13:00 UTC",
+            "2026-12-26 8:00 -05:00",
             "2026-12-26 08:00:00 -0500",
             "2026-12-26 21:00 Asia/Shanghai",
             "2026-12-26 14:00 CET",
