@@ -9,6 +9,15 @@ use harness::{Conditions, ForeignClient, JAVA, Kind, Server, Settings, ours, ret
 
 const TABLES: [&str; 3] = ["db.map", "db.plain", "db.keyed"];
 
+/// What an insert may fail with while a member dies. The last two are those of a lost commit.
+const OUTAGE_ERRORS: [&str; 5] = [
+    "Connection loss",
+    "Session expired",
+    "All connection tries failed",
+    "was rolled back",
+    "UNIQUE KEY INSERT: transaction",
+];
+
 fn with_extensions(folder: &Path) -> Settings {
     Settings::new(folder).under(Conditions::current()).line("rookeeper.keeperExtensions=true")
 }
@@ -51,6 +60,22 @@ fn check_features(client: &mut ForeignClient, key: usize) -> Result<()> {
     Ok(())
 }
 
+/// Sends an insert that may fail. If it fails in its commit, ClickHouse refuses every statement
+/// until a `ROLLBACK`, so one always follows.
+fn send_insert(client: &mut ForeignClient, table: &str, key: usize, value: &str) -> Result<()> {
+    client.send(&insert(table, key, value))?;
+    client.send("ROLLBACK")
+}
+
+/// Returns the outcome of the oldest [`send_insert`].
+fn receive_insert(client: &mut ForeignClient) -> Result<String> {
+    let outcome = client.receive();
+    match client.receive() {
+        Err(error) if !error.to_string().contains("There is no current transaction") => Err(error),
+        _ => outcome,
+    }
+}
+
 /// Kills `victim` during a series of inserts, checks that the acknowledged rows exist once, and
 /// returns the errors of the others.
 fn kill_during_inserts(
@@ -60,13 +85,13 @@ fn kill_during_inserts(
     first_key: usize,
 ) -> Result<Vec<anyhow::Error>> {
     let rows = Vec::from_iter((first_key..).zip(TABLES.repeat(15)));
-    rows.iter().try_for_each(|(key, table)| client.send(&insert(table, *key, "row")))?;
+    rows.iter().try_for_each(|(key, table)| send_insert(client, table, *key, "row"))?;
     let (mut acknowledged, mut errors) = (Vec::new(), Vec::new());
     for (key, table) in rows {
         if key == first_key + 6 {
             ensemble.kill(&[victim])?;
         }
-        match client.receive() {
+        match receive_insert(client) {
             Ok(_) => acknowledged.push((key, table)),
             Err(error) => errors.push(error),
         }
@@ -75,7 +100,10 @@ fn kill_during_inserts(
     ensemble.respawn(&[victim])?;
     ensemble.wait_until_ready()?;
     for table in TABLES {
-        retry("ClickHouse has a session", TIMEOUT, || client.call(&insert(table, 0, "probe")))?;
+        retry("ClickHouse has a session", TIMEOUT, || {
+            send_insert(client, table, 0, "probe")?;
+            receive_insert(client)
+        })?;
     }
     for (key, table) in acknowledged {
         let values = client.call(&format!("SELECT v FROM {table} WHERE k = {key}"))?;
@@ -97,8 +125,7 @@ fn clickhouse_features_survive_kills_and_java_replays_the_log() -> Result<()> {
         let errors = kill_during_inserts(&mut ensemble, victim, &mut client, key);
         for error in errors.with_context(|| ensemble.logs())? {
             let text = error.to_string();
-            let causes = ["Connection loss", "Session expired", "All connection tries failed"];
-            ensure!(causes.iter().any(|cause| text.contains(cause)), "{text}");
+            ensure!(OUTAGE_ERRORS.iter().any(|cause| text.contains(cause)), "{text}");
         }
         check_features(&mut client, key - 1)?;
     }
