@@ -7,7 +7,7 @@ on:
   workflow_call:
     inputs:
       full:
-        description: Run `cargo xtask ci --full`, and then every set of conditions.
+        description: Run `cargo xtask ci --exhaustive`.
         type: boolean
         default: false
 
@@ -45,9 +45,7 @@ jobs:
       - uses: ./.github/actions/setup
         with:
           cache-key: ${{ inputs.full && 'full' || 'usual' }}
-      - run: cargo xtask ci --keep-going ${{ inputs.full && '--full' || '' }}
-      - if: inputs.full
-        run: cargo xtask ci --keep-going --full --only conditions
+      - run: cargo xtask ci --keep-going ${{ inputs.full && '--exhaustive' || '' }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -390,11 +390,13 @@ fn mixed_ensembles_stay_consistent() -> Result<()> {
         .flat_map(|release| TOPOLOGIES.iter().map(move |topology| (release, topology)))
         .collect();
     let first = workspace::seed()? % all.len() as u64;
-    let chosen = workspace::by_tier(1, all.len() as u64);
+    let chosen = workspace::sampled(1, RELEASES.len(), all.len()) as u64;
+    // The sample of `--full` has each release once, in the topology that the seed picks.
+    let step = workspace::sampled(1, TOPOLOGIES.len(), 1) as u64;
 
     let mut failures = Failures::default();
     for number in 0..chosen {
-        let (release, topology) = all[usize::try_from((first + number) % all.len() as u64)?];
+        let (release, topology) = all[usize::try_from((first + number * step) % all.len() as u64)?];
         let what = format!("ZooKeeper {}: {}", release.line(), topology.what);
         if failures.run(&what, || run_scenarios(release, topology)).is_some() {
             println!("{what}: {} scenarios passed", SCENARIOS.len());

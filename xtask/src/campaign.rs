@@ -209,7 +209,7 @@ pub fn run_campaign(name: &str) -> Result<()> {
         test.arg("--nocapture")
             .envs(binary.iter().map(|path| (workspace::BIN, path)))
             .env(campaign.variable, slice.to_string())
-            .env(crate::workspace::FULL, "1")
+            .envs([crate::workspace::FULL, crate::workspace::EXHAUSTIVE].map(|name| (name, "1")))
             .env("ROOKEEPER_SEED", seed.to_string());
         let status = run(&mut test, SLICE_DEADLINE)?;
         ensure!(status.success(), "{name} failed at seed {seed}; see the suite's output above");

@@ -38,10 +38,14 @@ pub struct Options {
     /// Run only what does not need Java: format, tidy, lints and unit.
     #[arg(long, conflicts_with = "only")]
     quick: bool,
-    /// Add more of the same: most seeds, the search for each mutant, three more sets of
+    /// Add more of the same: more seeds, the search for each mutant, three more sets of
     /// conditions, and all versions of Apache ZooKeeper. The suites run the fully optimized binary.
-    #[arg(long, conflicts_with = "quick")]
+    #[arg(long, conflicts_with = "quick", default_value_if("exhaustive", "true", "true"))]
     full: bool,
+    /// Like --full, but take no samples: every set of conditions, every combination of disks and
+    /// every mixed ensemble. Each release needs this.
+    #[arg(long, conflicts_with = "quick")]
+    exhaustive: bool,
     /// List the steps and suites.
     #[arg(long, exclusive = true)]
     list: bool,
@@ -52,6 +56,15 @@ impl Options {
     #[must_use]
     pub fn only(step: &str) -> Self {
         Self { only: vec![step.to_owned()], ..Self::default() }
+    }
+
+    /// The value for this run's size.
+    fn by_size<T>(&self, [usual, full, exhaustive]: [T; 3]) -> T {
+        match (self.exhaustive, self.full) {
+            (true, _) => exhaustive,
+            (false, true) => full,
+            (false, false) => usual,
+        }
     }
 }
 
@@ -86,7 +99,7 @@ pub fn run(options: &Options) -> Result<()> {
         }
     };
     let outcomes = scheduler::run(&selection.steps, run_step, on_failure);
-    report::print(&outcomes, seed, options.full)
+    report::print(&outcomes, seed, options.by_size(["", " --full", " --exhaustive"]))
 }
 
 /// Prints each subject with its parts.

@@ -18,12 +18,21 @@ pub const BIN: &str = "ROOKEEPER_BIN";
 /// Environment variable that `cargo xtask ci --full` sets, to run the suites at a larger size.
 pub const FULL: &str = "ROOKEEPER_FULL";
 
+/// Environment variable that `cargo xtask ci --exhaustive` sets beside [`FULL`], to run the longest
+/// tests whole.
+pub const EXHAUSTIVE: &str = "ROOKEEPER_EXHAUSTIVE";
+
 /// Set by [`use_release_build`].
 static RELEASE_BUILD: OnceLock<PathBuf> = OnceLock::new();
 
 /// Returns `usual`, or `full` under `cargo xtask ci --full`.
 pub fn by_tier<T>(usual: T, full: T) -> T {
     if std::env::var_os(FULL).is_some() { full } else { usual }
+}
+
+/// Like [`by_tier`], for a test so long that only `cargo xtask ci --exhaustive` runs it `whole`.
+pub fn sampled<T>(usual: T, full: T, whole: T) -> T {
+    if std::env::var_os(EXHAUSTIVE).is_some() { whole } else { by_tier(usual, full) }
 }
 
 /// The size of a test [by tier](by_tier), unless a soak test sets it in `variable`.

@@ -62,7 +62,7 @@ async fn clean_up_beside_applications(bed: &TestBed) -> Result<()> {
     eventually("the provider", async || Ok(!read_providers(&client).await?.is_empty())).await?;
     let providers = read_providers(&client).await?;
 
-    let leaked = workspace::by_tier(20_000, 200_000);
+    let leaked = workspace::sampled(20_000, 50_000, 200_000);
     leak_parents(&client, leaked).await?;
 
     // These creates come after the leak's last child, so they prove its age.

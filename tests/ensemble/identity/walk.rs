@@ -20,9 +20,6 @@ use crate::ensemble::sync::given_up::routine_copies;
 
 const STEPS_PER_WALK: usize = 12;
 
-/// The number of walks with `ROOKEEPER_FULL`. Otherwise there is one.
-const FULL_WALKS: u64 = 20;
-
 /// The most writes between two steps. Two steps then often exceed the history in memory.
 const WRITES_MAX: u64 = 600;
 
@@ -71,8 +68,7 @@ struct Walk {
 
 #[test]
 fn no_walk_of_operator_steps_loses_a_write_or_the_service() -> Result<()> {
-    let walks = if std::env::var_os(workspace::FULL).is_some() { FULL_WALKS } else { 1 };
-    for number in 0..walks {
+    for number in 0..workspace::sampled(1, 5, 20) {
         let seed = workspace::seed()?.wrapping_add(number);
         let mut walk = Walk::start(seed)?;
         let walked = (0..STEPS_PER_WALK).try_for_each(|_| walk.take_step());

@@ -14,7 +14,7 @@ use super::report::{Outcome, Status, TestResult};
 use super::steps::{Lane, Step};
 use crate::conditions::Conditions;
 use crate::process;
-use crate::workspace::{FULL, SEED, target};
+use crate::workspace::{EXHAUSTIVE, FULL, SEED, target};
 
 /// Limit for one command. It only catches hangs; each test has a shorter limit of its own.
 const DEADLINE: Duration = Duration::from_secs(60 * 60);
@@ -102,6 +102,7 @@ impl<'a> Job<'a> {
     ) -> Result<ExitStatus> {
         command.env(SEED, self.seed.to_string()).env("RUST_LIB_BACKTRACE", "0");
         command.envs(self.options.full.then_some((FULL, "1")));
+        command.envs(self.options.exhaustive.then_some((EXHAUSTIVE, "1")));
         // Results are read from the output, so it must be plain text.
         command.env("CARGO_TERM_COLOR", "never");
         let mut doc_tests = Vec::new();

@@ -104,9 +104,8 @@ impl Outcome {
 }
 
 /// Prints the report, and fails unless every step passed.
-pub(super) fn print(outcomes: &[Outcome], seed: u64, is_full: bool) -> Result<()> {
-    let tier = if is_full { " --full" } else { "" };
-    let ci = format!("{SEED}={seed} {}cargo xtask ci{tier}", assignments(std::env::vars_os()));
+pub(super) fn print(outcomes: &[Outcome], seed: u64, size_flag: &str) -> Result<()> {
+    let ci = format!("{SEED}={seed} {}cargo xtask ci{size_flag}", assignments(std::env::vars_os()));
     print_slowest(outcomes);
     print_table(outcomes);
     let mut failures = 0;

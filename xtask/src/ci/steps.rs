@@ -16,9 +16,6 @@ use crate::{cargo, fetch, package, platforms, tidy};
 /// The step that runs the suites.
 pub(super) const SUITES: &str = "suites";
 
-/// The step that runs some of the suites again under other conditions.
-pub(super) const FURTHER_CONDITIONS: &str = "conditions";
-
 /// The tests that the step `simulator` runs, with more seeds than `cargo test`.
 const SIMULATOR_TESTS: &str = "(package(=rookeeper-sim) & kind(test)) | package(=rookeeper-fuzz)";
 
@@ -213,8 +210,8 @@ pub(super) const STEPS: &[Step] = &[
         ..TESTS
     },
     Step {
-        name: FURTHER_CONDITIONS,
-        description: "real clients under three more sets of conditions with --full; all twelve if named",
+        name: "conditions",
+        description: "with --full, real clients under more sets of conditions",
         lane: Lane::Tests,
         needs: &["fetch", "build-release", "build-tests"],
         requires: tools::SUITES,
@@ -356,8 +353,8 @@ fn other_platforms(job: &mut Job) -> Result<()> {
 }
 
 fn simulator(job: &mut Job) -> Result<()> {
-    let run = |filter: &str, variable, [usual, full]: [&str; 2]| Run {
-        variables: vec![(variable, if job.options.full { full } else { usual }.into())],
+    let run = |filter: &str, variable, sizes: [&str; 3]| Run {
+        variables: vec![(variable, job.options.by_size(sizes).into())],
         is_bare: true,
         ..Run::new("simulator", filter.to_owned())
     };
@@ -366,9 +363,9 @@ fn simulator(job: &mut Job) -> Result<()> {
         others += &format!(" - (binary(=mutants) - ({MUTANT_SAMPLE}))");
     }
     let runs = [
-        run(&others, "ROOKEEPER_RUNS", ["60", "500"]),
-        run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_RUNS", ["30", "200"]),
-        run("package(=rookeeper-fuzz)", "ROOKEEPER_CASES", ["3000", "30000"]),
+        run(&others, "ROOKEEPER_RUNS", ["60", "200", "500"]),
+        run("binary_id(=rookeeper-sim::programs)", "ROOKEEPER_RUNS", ["30", "80", "200"]),
+        run("package(=rookeeper-fuzz)", "ROOKEEPER_CASES", ["3000", "10000", "30000"]),
     ];
     nextest::run(job, &runs)?;
     let has_mutants = job.tests.iter().any(|test| test.binary.ends_with("::mutants"));

@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::job::Job;
 use super::nextest::{self, Run};
-use super::steps::{FURTHER_CONDITIONS, binary_under_test};
+use super::steps::binary_under_test;
 use super::test_tree::{self, SLOW_PROGRAM};
 use crate::conditions::Conditions;
 use crate::workspace::BIN;
@@ -52,9 +52,9 @@ pub(super) fn run(job: &mut Job) -> Result<()> {
 }
 
 /// Runs the clients under further conditions, and the long tests with each number of threads among
-/// them. `--full` takes the seed's sample, and `--only conditions` every pair.
+/// them. `--full` takes the seed's sample, and `--exhaustive` every pair.
 pub(super) fn run_under_further_conditions(job: &mut Job) -> Result<()> {
-    let sets = if job.options.only.iter().any(|name| name == FURTHER_CONDITIONS) {
+    let sets = if job.options.exhaustive {
         Conditions::pairwise().to_vec()
     } else if job.options.full {
         Conditions::pairwise_sample(job.seed)

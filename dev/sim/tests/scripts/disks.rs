@@ -1,8 +1,8 @@
 //! Starts three members on each combination of disks, in each order, with equal or differing lists.
 //! If none of them serves, it runs the remedies that they print.
 //!
-//! `ROOKEEPER_FULL` runs every case; otherwise `ROOKEEPER_SEED` picks a sample. A failure prints
-//! the commands that follow [`SETUP`].
+//! `ROOKEEPER_EXHAUSTIVE` runs every case; otherwise `ROOKEEPER_SEED` picks a sample. A failure
+//! prints the commands that follow [`SETUP`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,9 +47,6 @@ const ONE_HISTORY: [&str; 7] = ["empty", "current", "stale", "read", "live", "lo
 
 /// The members that start together, and three seconds later the next ones.
 const ORDERS: [&[&[usize]]; 3] = [&[&[1, 2, 3]], &[&[1], &[2], &[3]], &[&[3], &[2], &[1]]];
-
-/// Without `ROOKEEPER_FULL`, one case in this many runs.
-const SAMPLE_DIVISOR: u64 = sample_or(1000, 100);
 
 /// One remedy can uncover the next cause: other lists, damaged files, and then other ensembles.
 const REMEDIES_MAX: usize = 4;
@@ -319,11 +316,21 @@ impl Case {
     }
 }
 
+/// One case in this many runs.
+fn sample_divisor() -> u64 {
+    let is_set = |variable| std::env::var_os(variable).is_some();
+    match (is_set("ROOKEEPER_EXHAUSTIVE"), is_set("ROOKEEPER_FULL")) {
+        (true, _) => 1,
+        (false, true) => 10,
+        (false, false) => sample_or(1000, 100),
+    }
+}
+
 fn check_cases_with(first: &'static str) -> Result<(), Failed> {
     let mut setup = ScriptRunner::default();
     SETUP.split([';', '\n']).for_each(|line| drop(setup.run_line(line)));
     let seed = std::env::var("ROOKEEPER_SEED").map_or(Ok(1), |it| it.parse())?;
-    let (mut prng, is_full) = (Prng::new(seed), std::env::var_os("ROOKEEPER_FULL").is_some());
+    let (mut prng, divisor) = (Prng::new(seed), sample_divisor());
     let mut cases = Vec::new();
     for one in Disk::all().filter(|disk| disk.kind == first) {
         for (two, three) in Disk::all().flat_map(|two| Disk::all().map(move |it| (two, it))) {
@@ -334,7 +341,7 @@ fn check_cases_with(first: &'static str) -> Result<(), Failed> {
     }
     // Refusals beside a differing list have caused endless election rounds.
     let is_pinned = |it: &Case| it.disks.map(|it| it.kind) == ["foreign", "current", "diverged"];
-    cases.retain(|it| is_full || is_pinned(it) || prng.one_in(SAMPLE_DIVISOR));
+    cases.retain(|it| is_pinned(it) || prng.one_in(divisor));
     let mut failures = BTreeMap::new();
     for case in &cases {
         if let Some((rule, outcomes)) = case.run(&setup) {
