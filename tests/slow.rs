@@ -267,6 +267,7 @@ mod server {
         mod faults;
         mod lifecycle;
         mod local_and_global;
+        mod passwords;
     }
 
     mod startup {

@@ -13,9 +13,10 @@ use node::{
 use parking_lot::{Mutex, RwLock};
 use storage::{Case, DataDirectory, Error, Finding, Origin, Progress, Recovered, RecoveryOptions};
 use tree::Watches;
+use wire::Secret;
 
 use crate::disk::{DiskSettings, DiskWorker, FilesAtStart, snapshot_before_start};
-use crate::identity::{read_evidence, read_identity};
+use crate::identity::{read_evidence, read_identity, read_secret};
 use crate::remedy::quarantine_notice;
 use crate::shared::{Shared, WatchMutex};
 use crate::turn::Engine;
@@ -36,6 +37,8 @@ pub struct EngineSettings {
     pub disk: DiskSettings,
     /// The limits at which clients are no longer read.
     pub load: LoadLimits,
+    /// A random key, for data that has no secret. With `None`, the server knows no secrets.
+    pub spare_secret: Option<Secret>,
 }
 
 /// Runs [`recover_tree`], and writes a snapshot if that cannot wait until the server runs.
@@ -196,8 +199,9 @@ pub fn boot<E>(
         origin: recovered.origin,
         has_standalone_writes: directory.has_standalone_writes()?,
         identity: None,
+        secret: read_secret(&directory)?,
     };
-    let core = match settings.quorum.clone() {
+    let mut core = match settings.quorum.clone() {
         None => ServerCore::standalone(settings.core.clone(), &recovered.tree, now),
         Some(quorum) => {
             let state = durable_state(&directory, &settings.recovery, &mut recovered, seed)?;
@@ -205,6 +209,9 @@ pub fn boot<E>(
             ServerCore::member(settings.core.clone(), &mut recovered.tree, now, quorum, state)
         }
     };
+    if let Some(spare) = settings.spare_secret {
+        core.load_secret(&recovered.tree, files.secret, spare);
+    }
 
     let is_snapshot_behind = directory.snapshot_zxid() < Some(recovered.tree.last_zxid());
     let since_snapshot = if is_snapshot_behind {

@@ -1,8 +1,9 @@
-//! Reads and changes the stored identity of a member's ensemble (C-150).
+//! Reads and changes the stored identity of a member's ensemble (C-150), and its secret (C-252).
 
 use base::{Epoch, Zxid};
 use node::zab::{EnsembleId, Epochs, Evidence, Fork, Identity, StoredIdentity};
 use storage::{DataDirectory, Error, Remains};
+use wire::{Secret, SecretRecord};
 
 /// The identity that the member's data has. A damaged file counts as none, because a member without
 /// an id can still rejoin its ensemble.
@@ -57,4 +58,22 @@ pub fn set_ensemble_id(directory: &DataDirectory, id: EnsembleId) -> Result<(), 
     // The server records its real epoch when it next accepts one.
     let stored = StoredIdentity { identity, epoch: Epoch::MAX, fork: Fork::default() };
     directory.save_ensemble_file(Some(&stored.to_string()))
+}
+
+/// The server's secret. A damaged file counts as none, because the other members have it too.
+pub(crate) fn read_secret(directory: &DataDirectory) -> Result<Option<SecretRecord>, Error> {
+    Ok(directory.read_secret_file()?.as_deref().and_then(SecretRecord::parse))
+}
+
+/// Like [`set_ensemble_id`], for a clone that runs beside its original, and so must not have that
+/// one's secret. Its members all take the secret of their first leader.
+///
+/// # Errors
+/// Returns an error if the disk fails.
+pub fn make_clone(directory: &DataDirectory, id: EnsembleId, secret: Secret) -> Result<(), Error> {
+    let is_repeated = read_identity(directory)?.is_some_and(|stored| stored.identity.id == id);
+    if let Some(record) = read_secret(directory)?.filter(|_| !is_repeated) {
+        directory.save_secret_file(&SecretRecord { secret, ..record }.to_text())?;
+    }
+    set_ensemble_id(directory, id)
 }

@@ -99,6 +99,8 @@ kinds! {
     DataSetAside = "data-set-aside", Note;
     /// Something other than a lack of running voters keeps the member from serving.
     KeptOut = "kept-out", Error;
+    /// Sessions have Java's passwords, or a member is kept out because they have not.
+    SessionPasswords = "session-passwords", Note;
     /// A check was not made.
     NotChecked = "not-checked", Unchecked;
 

@@ -195,7 +195,7 @@ fn new_id(name: &str, config: &ServerConfig, directory: &DataDirectory) -> Outco
         let [a, b, c, d, e, f, g, h, ..] = <[u8; 32]>::from(Sha256::digest(name));
         EnsembleId(u64::from_be_bytes([a, b, c, d, e, f, g, h]))
     });
-    server::set_ensemble_id(directory, id)?;
+    server::make_clone(directory, id, server::random_secret()?)?;
     outln!("The ensemble id is {id}. Run this with the same name on every member of the clone.");
     Ok(())
 }

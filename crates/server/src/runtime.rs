@@ -29,3 +29,13 @@ pub(crate) fn single_threaded() -> std::io::Result<tokio::runtime::Runtime> {
 pub(crate) fn random_seed() -> u64 {
     RandomState::new().build_hasher().finish()
 }
+
+/// A key from the system's source of randomness.
+///
+/// # Errors
+/// Returns an error if the system has none.
+pub fn random_secret() -> std::io::Result<wire::Secret> {
+    let mut halves = [[0; 16]; 2];
+    getrandom::fill(halves.as_flattened_mut())?;
+    Ok(wire::Secret::new(halves.map(u128::from_be_bytes)))
+}

@@ -10,6 +10,9 @@ pub const LOCK_FILE: &str = "rookeeper.lock";
 /// The file with the id of the member's ensemble.
 pub const ENSEMBLE_FILE: &str = "rookeeper.ensemble";
 
+/// The file with the secret of the server's ensemble.
+pub const SECRET_FILE: &str = "rookeeper.secret";
+
 /// The file whose presence marks a member as quarantined.
 pub const QUARANTINE_FILE: &str = "rookeeper.quarantine";
 

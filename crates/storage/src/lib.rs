@@ -72,7 +72,8 @@ pub use disk::{Access, Disk, DiskFile, DiskSpace, Entry, FileIdentity, OverlayDi
 pub use epochs::EpochFile;
 pub use error::Error;
 pub use file_name::{
-    Compression, ENSEMBLE_FILE, FileName, LOCK_FILE, QUARANTINE_FILE, RESTORING_FILE, WRITERS_FILE,
+    Compression, ENSEMBLE_FILE, FileName, LOCK_FILE, QUARANTINE_FILE, RESTORING_FILE, SECRET_FILE,
+    WRITERS_FILE,
 };
 pub use finding::{Case, Finding, Verdict};
 pub use history::{HistoryFiles, LogStop, VisitEntry, history_start};

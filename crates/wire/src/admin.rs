@@ -1,5 +1,5 @@
 //! The bodies of [`OpCode::Admin`](crate::OpCode::Admin), with which an operator lists and closes
-//! sessions. They are an extension of the client protocol (C-195).
+//! sessions, and switches their passwords. They are an extension of the client protocol (C-195).
 //!
 //! Members of different releases answer the same client, so a released record never changes. A new
 //! field needs a new request.
@@ -36,6 +36,12 @@ tagged_records! {
         }
         /// Like `BusiestPaths`, with the address of a client in the place of each path.
         5 => BusiestAddresses {}
+        /// Starts to switch the session passwords. The reply is the [`SwitchState`] before that, so
+        /// the request is repeated until the switch is done.
+        6 => SwitchPasswords {
+            /// False for Java's.
+            is_secret: bool,
+        }
     }
 }
 
@@ -99,6 +105,14 @@ records! {
         pub ephemerals: Vec<Text<'a>>,
         /// The paths of its watches on this server.
         pub watches: Vec<Text<'a>>,
+    }
+
+    /// How far a switch of the session passwords has come.
+    pub struct SwitchState {
+        /// True if the passwords are as requested.
+        pub is_done: bool,
+        /// The running members that cannot check secret passwords.
+        pub unsupported: Vec<ServerId>,
     }
 
     /// The estimated recent requests for a path, by this server's clients.

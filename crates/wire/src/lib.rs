@@ -10,7 +10,7 @@
 //! - `op`, `error_code`, `acl`, `stat`, `path`, `password`: the values in those messages.
 //! - `txn`: transactions, as the log and proposals hold them.
 //! - `election`, `quorum`, `quorum_auth`: the messages between servers.
-//! - `admin`, `counter`, `lease`: Rookeeper's extensions.
+//! - `admin`, `counter`, `lease`, `secret`: Rookeeper's extensions.
 //! - `keeper/`: ClickHouse Keeper's extensions.
 //! - `legacy`: what ZooKeeper 3.4 knows of the protocol.
 #![no_std]
@@ -39,6 +39,7 @@ mod quorum;
 mod quorum_auth;
 mod request;
 mod response;
+mod secret;
 mod stat;
 mod txn;
 mod watch;
@@ -52,7 +53,7 @@ pub use jute::{Buffer, DecodeError, Limits, Reader, Record, Text, text};
 pub use lease::{LeaseId, LeaseReply, LeaseRequest, SessionDeadline};
 pub use multi::{MultiHeader, MultiResult, read_results};
 pub use op::OpCode;
-pub use password::{password_matches, session_password};
+pub use password::{PasswordCheck, PasswordRequest, Passwords, session_password};
 pub use quorum::{
     EXTENSIONS, FAST_FAILOVER, LEARNER_DATA, LearnerData, LearnerInfo, PacketKind, Packets,
     QuorumPacket, SessionTouch,
@@ -67,6 +68,7 @@ pub use request::{
 pub use response::{
     AclResponse, ChildrenResponse, ClientInfo, DataResponse, ReplyHeader, write_reply,
 };
+pub use secret::{Secret, SecretRecord};
 pub use stat::{Stat, StatPersisted};
 pub use txn::{
     CheckTxn, CloseSessionTxn, CreateContainerTxn, CreateTtlTxn, CreateTxn, DeleteTxn, LogEntry,

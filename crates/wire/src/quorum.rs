@@ -151,6 +151,9 @@ kinds! {
     /// Fast failover, either direction: a [`LeaseId`](crate::LeaseId), and a request or a reply.
     /// The types 1008 and 1009 belong to version 1 of fast failover.
     Lease = 1011;
+    /// Extension, either direction: a [`SecretRecord`](crate::SecretRecord), as text. Without data,
+    /// the leader asks for the learner's.
+    Secret = 1012;
 }
 
 /// Appended to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender supports the

@@ -254,6 +254,8 @@ pub enum PeerFault {
     /// The peer is an observer, and too many of the requests that this observer master has relayed
     /// await the leader's reply.
     RelayFull,
+    /// The peer cannot check the secret passwords that sessions have.
+    NoSecret,
 }
 
 /// Why a server's role has ended.

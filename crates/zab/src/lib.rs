@@ -67,7 +67,8 @@ pub use epochs::Epochs;
 pub use evidence::Evidence;
 pub use history::{History, LogPosition, Retention};
 pub use identity::{
-    EnsembleId, ForeignServer, Fork, Identity, IdentityError, IdentityReport, StoredIdentity,
+    EnsembleId, ForeignServer, Fork, Identity, IdentityError, IdentityReport, SecretUse,
+    StoredIdentity,
 };
 pub use leader::{LearnerStatus, TransferError};
 pub use overlap::{Comparison, Overlap};

@@ -63,6 +63,12 @@ impl LearnerInfo {
     pub fn follower(accepted: Epoch) -> LearnerInfo {
         LearnerInfo { accepted, ..LearnerInfo::default() }
     }
+
+    /// See [`IdentityReport::knows_secret`].
+    #[must_use]
+    pub fn knows_secret(&self) -> bool {
+        self.identity.as_ref().is_some_and(|report| report.knows_secret)
+    }
 }
 
 /// What a leader tells its learners about fast failover.

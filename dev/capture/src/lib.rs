@@ -310,6 +310,8 @@ fn fmt_peer_message(peer_message: &PeerMessage, f: &mut fmt::Formatter<'_>) -> f
         PeerMessage::DigestQuery => write!(f, "DIGESTQUERY"),
         PeerMessage::HandOver => write!(f, "HANDOVER"),
         PeerMessage::HandOverRefused => write!(f, "HANDOVER refused"),
+        PeerMessage::Secret(_) | PeerMessage::SecretOffer(_) => write!(f, "SECRET"),
+        PeerMessage::SecretQuery => write!(f, "SECRET asked"),
         PeerMessage::Resync => write!(f, "RESYNC"),
         PeerMessage::SyncHeartbeat => write!(f, "PING"),
     }

@@ -63,7 +63,7 @@ fn counters_are_kept_on_apache_zookeeper() -> Result<()> {
 // C-209
 #[test]
 fn java_follows_and_replays_a_counter_that_was_raised_in_one_step() -> Result<()> {
-    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).open_to([&JAVA]).start()?;
     let members = ensemble.leader_first()?;
     let (leader, follower) = (members[0], members[1]);
     ensemble[follower].kill9()?;

@@ -10,9 +10,8 @@ use std::time::Duration;
 use base::sample_or;
 use harness::client::Session;
 use harness::{Workspace, retry};
-use rookeeper_client::SessionId;
 use rustix::process::{Pid, Signal, kill_process};
-use wire::OpCode;
+use wire::{ConnectResponse, Limits, OpCode};
 
 const WRITES: [OpCode; 7] = [
     OpCode::Create,
@@ -116,14 +115,13 @@ pub(crate) fn run_disturbed(
         }
         let _ = server.shutdown(Shutdown::Both);
         let _ = replies.join().unwrap();
-        (SessionId(i64::from_be_bytes(handshake[12..20].try_into().unwrap())), writes > write)
+        (ConnectResponse::decode(&handshake[4..], Limits::default()).unwrap(), writes > write)
     });
     // The child is reaped only after the last signal, so its id cannot be reused before.
-    let (session, is_signaled) = forwarding.join().unwrap();
+    let (granted, is_signaled) = forwarding.join().unwrap();
     let output = child.wait_with_output().unwrap();
-    if let Ok(session) = Session::reconnect_by_id(address, session) {
-        session.close().unwrap();
-    }
+    // The script may have closed it already.
+    let _ = Session::end(address, &granted);
     (output, is_signaled)
 }
 

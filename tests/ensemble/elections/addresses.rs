@@ -95,7 +95,8 @@ fn ipv6_addresses_are_read_and_written_as_java_does() -> Result<()> {
         for (id, kind) in (1..).zip(kinds) {
             let mut settings = load::settings(&ensemble.folder(id));
             settings.port = Some(port(id, 0));
-            ensemble.add(id, kind, settings.line("clientPortAddress=0.0.0.0"), &lines)?;
+            let settings = settings.line("clientPortAddress=0.0.0.0").with_java_passwords();
+            ensemble.add(id, kind, settings, &lines)?;
         }
         let mut lists = Vec::new();
         for member in 1..=3 {
@@ -140,7 +141,8 @@ fn assert_unlisted_server_follows(kind: Kind, id: Id, role: &str) -> Result<()> 
     };
     let mut lines: Vec<String> = (2..=4).map(|id| line(id, "participant")).collect();
     for id in 2..=4 {
-        ensemble.add(id, Kind::under_test(), load::settings(&ensemble.folder(id)), &lines)?;
+        let settings = load::settings(&ensemble.folder(id)).with_java_passwords();
+        ensemble.add(id, Kind::under_test(), settings, &lines)?;
     }
     create(&mut ensemble, 2, "/before")?;
     lines.extend([line(id, role), format!("peerType={role}")]);

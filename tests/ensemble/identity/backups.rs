@@ -72,7 +72,11 @@ fn back_up_under_load(ensemble: &mut Ensemble, folder: &Path) -> Result<usize> {
 /// as `old` with its old data (C-113).
 fn check_disaster(leader: Kind, old: Kind) -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).settings(settings).start()?;
+    let mut ensemble = Ensemble::of(&ours(3))
+        .folder(&folder)
+        .settings(settings)
+        .open_to([&leader, &old])
+        .start()?;
     let acknowledged = back_up_under_load(&mut ensemble, folder.path())?;
     for round in 0..3 {
         let leader = ensemble.leader()?;

@@ -92,7 +92,7 @@ impl Walk {
         });
 
         let mut walk = Walk {
-            ensemble: ensemble.start()?,
+            ensemble: ensemble.open_to([&JAVA]).start()?,
             prng,
             down: BTreeSet::new(),
             acknowledged: Vec::new(),

@@ -57,7 +57,7 @@ fn dynamic_name(config: &Config) -> String {
 #[test]
 fn files_equal_javas_and_each_starts_from_the_others() -> Result<()> {
     let ours = Kind::under_test();
-    let mut ensemble = Ensemble::dynamic(&[]).start()?;
+    let mut ensemble = Ensemble::dynamic(&[]).open_to([&JAVA]).start()?;
     let (ports, mut members) = (ensemble.ports.clone(), ensemble.voters(&[3, 1, 2]));
     members.push(ensemble.observer(9).replace("server.9", "server.10"));
     start_three(&mut ensemble, [&JAVA, &ours, &ours], |id| {

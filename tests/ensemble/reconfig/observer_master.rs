@@ -36,7 +36,7 @@ fn start_voters(leader: &Kind, master: &Kind, port: u16) -> Result<Ensemble> {
     let customize = |_, settings: Settings| {
         settings.line(format!("observerMasterPort={port}")).property("zookeeper.commitLogCount=500")
     };
-    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).start()?;
+    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).open_to([&JAVA]).start()?;
     let lines = lines(&ensemble);
     ensemble.launch(LEADER, leader, &lines)?;
     ensemble.launch(MASTER, master, &lines)?;

@@ -24,7 +24,7 @@ pub fn three_of(
     kinds: [&Kind; 3],
     customize: impl Fn(Id, Settings) -> Settings,
 ) -> Result<Ensemble> {
-    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).start()?;
+    let mut ensemble = Ensemble::dynamic(&[]).customize(customize).open_to(kinds).start()?;
     let lines = ensemble.voters(&[1, 2, 3]);
     start_three(&mut ensemble, kinds, |_| lines.clone())?;
     Ok(ensemble)

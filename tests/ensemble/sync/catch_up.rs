@@ -22,7 +22,8 @@ fn with_stopped_follower() -> Result<(Ensemble, (Id, Id), Session)> {
             .line(format!("rookeeper.memoryLimit={LIMIT_MIB}m"))
             .line("initLimit=600")
     };
-    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).proxied().start()?;
+    let mut ensemble =
+        Ensemble::of(&ours(3)).settings(settings).proxied().open_to([&harness::JAVA]).start()?;
     let leader = ensemble.leader()?;
     let (member, mut session) =
         (ensemble.next(leader), Session::open(ensemble.addr(leader), 60_000)?);

@@ -17,7 +17,7 @@ use crate::ensemble::support::names;
 /// `/acknowledged` from the second. `writes` gives the number of extra writes each time. All
 /// members are down afterwards.
 fn fork(writes: [usize; 2]) -> Result<Ensemble> {
-    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).open_to([&harness::JAVA]).start()?;
     let backup = |server: &Server| server.settings().folder.join("backup");
     let run_epoch = |ensemble: &mut Ensemble, last: Id, path: &str, writes: usize| {
         // Member 3 joins later. It could otherwise force a second election, and so another epoch.
@@ -85,7 +85,8 @@ fn is_kept(files: &Path, text: &str) -> Result<bool> {
 fn check_restores_from_different_archives(leader: Kind, property: &str) -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = |folder: &Path| Settings::new(folder).property(property);
-    let mut ensemble = Ensemble::of(&ours(3)).folder(&folder).settings(settings).start()?;
+    let mut ensemble =
+        Ensemble::of(&ours(3)).folder(&folder).settings(settings).open_to([&leader]).start()?;
     let run = |words: String| {
         let mut command = Runner::rookeeper();
         let output = command.current_dir(&folder).args(words.split(' ')).output()?;

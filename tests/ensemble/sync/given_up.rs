@@ -126,7 +126,7 @@ fn status_reports_a_write_of_a_reused_epoch_also_after_a_restart() -> Result<()>
 
 /// The stale member is elected by an empty one of this kind.
 fn check_reused_epoch(empty: Kind) -> Result<()> {
-    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).open_to([&empty]).start()?;
     let [stale, wiped, complete] = ensemble.leader_first()?[..] else { unreachable!() };
     create_logged(&mut ensemble, stale, "/first")?;
     ensemble.kill(&[stale])?;

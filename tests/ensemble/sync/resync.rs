@@ -139,7 +139,7 @@ fn a_former_leader_restarted_as_apache_syncs_from_the_log() -> Result<()> {
 /// memory.
 fn check_former_leader_syncs_from_log(kind: Kind) -> Result<()> {
     let settings = |folder: &Path| load::settings(folder).line("snapshotSizeFactor=0");
-    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).open_to([&kind]).start()?;
     let old = ensemble.leader()?;
     ensemble.wait_for_write(old)?;
     // Stop it gracefully. After a kill its log might be empty, because the followers can form the

@@ -115,7 +115,7 @@ fn kill_during_inserts(
 #[test]
 fn clickhouse_features_survive_kills_and_java_replays_the_log() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut ensemble = Ensemble::of(&ours(3)).settings(with_extensions).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).settings(with_extensions).open_to([&JAVA]).start()?;
     let members = ensemble.leader_first()?;
     let settings = "<use_xid_64>true</use_xid_64>";
     let mut client = start_clickhouse(&ensemble.addrs(&members[1..]), folder.path(), settings)?;

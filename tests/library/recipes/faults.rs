@@ -238,11 +238,7 @@ async fn sessions_expiring_on_delete(server: &Server) -> Result<Sessions> {
     let cutter = ConnectionCutter::default();
     let client = Client::connect(&server.addr().to_string()).runtime(Arc::new(cutter.clone()));
     let sessions = Sessions::open(client).await?;
-    cutter.kill_session_on((
-        server.addr(),
-        sessions.client().status().session.context("the client has no session")?,
-        OpCode::Delete,
-    ));
+    cutter.kill_session_on((server.addr(), OpCode::Delete));
     Ok(sessions)
 }
 

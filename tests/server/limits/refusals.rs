@@ -23,7 +23,7 @@ use self::Library::{C, ClickHouse, Curator, Hadoop, Java, Kazoo, Node};
 use crate::server::limits::client_limits::Limited;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Library {
+pub enum Library {
     Java(&'static str),
     Kazoo,
     C,
@@ -72,7 +72,7 @@ refusals! {
 }
 
 impl Library {
-    fn start(self, server: &str, folder: &Path) -> Result<ForeignClient> {
+    pub fn start(self, server: &str, folder: &Path) -> Result<ForeignClient> {
         let (cache, sources) = (workspace::cache(), workspace::root().join("dev/clients"));
         let libraries = cache.join("deb/usr/lib/x86_64-linux-gnu");
         let endpoint = &Endpoint::plain(server);

@@ -65,11 +65,13 @@ fn fault_25_4541_4837_5010_dead_sessions_leave_nothing_anywhere() -> Result<()> 
 fn fault_23_2355_no_server_accepts_a_closed_session() -> Result<()> {
     let ensemble = Ensemble::of(&ours(3)).start()?;
     let session = Session::open(ensemble.addr(1), 30_000)?;
-    let id = session.id;
+    let (id, password) = (session.id, session.password);
     session.close()?;
     for member in 1..=3 {
+        let mut connection = harness::client::Connection::open(ensemble.addr(member))?;
+        let reply = connection.handshake(&harness::client::connect_request(id, &password))?;
         ensure!(
-            Session::reconnect_by_id(ensemble.addr(member), id).is_err(),
+            reply.is_none_or(|reply| reply.timeout_ms == 0),
             "member {member} resumed the closed session"
         );
     }

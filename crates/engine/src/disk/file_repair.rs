@@ -1,8 +1,9 @@
 //! A running server has the whole tree, so it writes a snapshot if a job has deleted or emptied
-//! files that the next start needs (C-141). It also writes its ensemble's id again.
+//! files that the next start needs (C-141). It also writes its ensemble's id and secret again.
 
 use node::zab::StoredIdentity;
-use storage::{Error, FileCheck};
+use storage::{ENSEMBLE_FILE, Error, FileCheck, SECRET_FILE};
+use wire::SecretRecord;
 
 use super::{DiskHost, DiskWorker};
 
@@ -13,11 +14,16 @@ pub(super) struct FileRepair {
     last: Option<FileCheck>,
     /// What the file with the ensemble's id holds.
     pub(super) identity: Option<StoredIdentity>,
+    /// What the file with the secret holds.
+    pub(super) secret: Option<SecretRecord>,
 }
 
 impl FileRepair {
-    pub(super) fn new(identity: Option<StoredIdentity>) -> FileRepair {
-        FileRepair { check_at_ms: 0, last: None, identity }
+    pub(super) fn new(
+        identity: Option<StoredIdentity>,
+        secret: Option<SecretRecord>,
+    ) -> FileRepair {
+        FileRepair { check_at_ms: 0, last: None, identity, secret }
     }
 }
 
@@ -98,22 +104,27 @@ impl DiskWorker {
         Ok(())
     }
 
-    /// The file is written once, so a job that deletes by age takes it first. A failure must not
-    /// stop a server that can join without the id, so the next check tries again.
+    /// These files are written once, so a job that deletes by age takes them first.
     fn repair_identity(&self) {
         let directory = &self.shared.directory;
-        let Some(stored) = self.repair.identity.filter(|_| directory.has_lost_ensemble_file())
-        else {
-            return;
-        };
-
-        let path = directory.ensemble_path();
-        match directory.save_ensemble_file(Some(&stored.to_string())) {
-            Ok(()) => {
-                tracing::warn!(path = %path.display(), "the ensemble id was removed, and has been written again");
-            }
-            Err(error) => tracing::warn!(%error, "failed to write the removed ensemble id again"),
+        if let Some(stored) = self.repair.identity
+            && directory.has_lost_file(ENSEMBLE_FILE)
+        {
+            log_repair("ensemble id", directory.save_ensemble_file(Some(&stored.to_string())));
         }
+        if let Some(record) = self.repair.secret
+            && directory.has_lost_file(SECRET_FILE)
+        {
+            log_repair("secret", directory.save_secret_file(&record.to_text()));
+        }
+    }
+}
+
+/// A failure must not stop a server that can join without the file, so the next check tries again.
+fn log_repair(what: &str, saved: Result<(), Error>) {
+    match saved {
+        Ok(()) => tracing::warn!("the {what} was removed, and has been written again"),
+        Err(error) => tracing::warn!(%error, "failed to write the removed {what} again"),
     }
 }
 

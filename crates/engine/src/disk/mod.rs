@@ -90,6 +90,7 @@ pub(crate) struct FilesAtStart {
     pub(crate) origin: Origin,
     pub(crate) has_standalone_writes: bool,
     pub(crate) identity: Option<StoredIdentity>,
+    pub(crate) secret: Option<wire::SecretRecord>,
 }
 
 /// The writer of a server's files. For each unit of work, the shell calls [`start`](Self::start),
@@ -132,7 +133,7 @@ impl DiskWorker {
     pub(crate) fn new(
         shared: Arc<Shared>,
         (settings, recovery): (DiskSettings, RecoveryOptions),
-        FilesAtStart { origin, has_standalone_writes, identity }: FilesAtStart,
+        FilesAtStart { origin, has_standalone_writes, identity, secret }: FilesAtStart,
         since_snapshot: (u64, u64),
         seed: u64,
     ) -> DiskWorker {
@@ -150,7 +151,7 @@ impl DiskWorker {
             is_tree_committed: false,
             start_snapshot: StartSnapshot::default(),
             idle: None,
-            repair: FileRepair::new(identity),
+            repair: FileRepair::new(identity, secret),
             shared,
             settings,
             prng,

@@ -5,6 +5,7 @@ use base::{Epoch, Zxid};
 use node::zab::{Overlap, StoredIdentity};
 use node::{DiskEvent, DiskOp, LogPosition, Reload};
 use storage::{EpochFile, Error, RecoveryOptions};
+use wire::{Passwords, SecretRecord};
 
 use super::{DiskHost, DiskWorker};
 use crate::remedy::quarantine_notice;
@@ -39,6 +40,7 @@ impl DiskWorker {
             }
             DiskOp::InstallSnapshot(epoch) => self.install_snapshot(epoch, host)?,
             DiskOp::SaveIdentity(stored) => self.save_identity(stored, host)?,
+            DiskOp::SaveSecret(record) => self.save_secret(*record)?,
             DiskOp::Quarantine { own, leader } => self.quarantine(own, leader)?,
             DiskOp::SaveMembership(membership) => {
                 host.save_membership(&membership);
@@ -89,6 +91,21 @@ impl DiskWorker {
         self.repair.identity = stored;
 
         host.report(DiskEvent::IdentitySaved(stored.map(|stored| stored.identity.id)));
+        Ok(())
+    }
+
+    fn save_secret(&mut self, record: SecretRecord) -> Result<(), Error> {
+        self.shared.directory.save_secret_file(&record.to_text())?;
+
+        let before = self.repair.secret.replace(record);
+        if before.is_some_and(|before| before.passwords != record.passwords) {
+            let passwords = match record.passwords {
+                Passwords::Java => "java",
+                Passwords::Returning => "returning",
+                Passwords::Secret { .. } => "secret",
+            };
+            tracing::info!(passwords, "session passwords switched");
+        }
         Ok(())
     }
 

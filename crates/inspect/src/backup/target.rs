@@ -9,7 +9,8 @@ use std::{fs, io};
 use crate::Result;
 use storage::{
     DataDirectory, DirectoryOptions, Disk, ENSEMBLE_FILE, EpochFile, FileName, FrozenTree,
-    LOCK_FILE, Layout, RESTORING_FILE, RealDisk, SnapshotOptions, Unthrottled, WRITERS_FILE,
+    LOCK_FILE, Layout, RESTORING_FILE, RealDisk, SECRET_FILE, SnapshotOptions, Unthrottled,
+    WRITERS_FILE,
 };
 use tree::Tree;
 
@@ -32,7 +33,7 @@ fn is_data(path: &Path) -> bool {
 /// True for the files in `version-2` that say nothing about the data.
 fn is_side_file(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    [LOCK_FILE, WRITERS_FILE].contains(&name.trim_end_matches(".tmp"))
+    [LOCK_FILE, SECRET_FILE, WRITERS_FILE].contains(&name.trim_end_matches(".tmp"))
 }
 
 /// True for what [`Target::write`] creates. A server that ignores the marker leaves other files.

@@ -25,8 +25,7 @@ use base::{SessionId, Zxid, mutant};
 use bytes::Bytes;
 use wire::keeper::KeeperConnect;
 use wire::{
-    ConnectRequest, ErrorCode, Frames, Id, OpCode, Reader, ReplyHeader, RequestHeader,
-    password_matches, write_reply,
+    ConnectRequest, ErrorCode, Frames, Id, OpCode, Reader, ReplyHeader, RequestHeader, write_reply,
 };
 
 use super::direct_reads::{DirectReads, READ_LOCK_COST_MAX, cost};
@@ -384,7 +383,7 @@ impl ClientConnection {
             last_zxid_seen: request.last_zxid_seen,
             timeout_ms: request.timeout_ms,
             session: request.session,
-            password_matches: password_matches(request.session, request.password),
+            password: request.password.and_then(|password| password.try_into().ok()),
             read_only: request.read_only,
         };
 

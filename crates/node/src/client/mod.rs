@@ -65,5 +65,5 @@ pub use sink::{Admission, ClientWrite, Completion, ForcedClose, Monitor, Rejecte
 pub(crate) use slow::first_path;
 pub use slow::{LARGE_REQUEST_BYTES, SlowRequest};
 pub use state::ConnectionState;
-pub(crate) use table::{Connection, Connections, LeaseState};
+pub(crate) use table::{Connection, Connections, GivenPassword, LeaseState};
 pub use wrong_protocol::WrongProtocol;

@@ -11,9 +11,8 @@ pub struct Handshake {
     pub timeout_ms: i32,
     /// The session to resume; 0 for a new one.
     pub session: SessionId,
-    /// True if the session password is correct. It is checked before anything else: session ids are
-    /// public, so knowing one must not be enough to close its connection (C-002).
-    pub password_matches: bool,
+    /// The session's password; `None` if it has another length.
+    pub password: Option<[u8; wire::PASSWORD_LEN]>,
     /// Whether the client accepts a read-only server; `None` for old clients, which omit the field.
     pub read_only: Option<bool>,
 }

@@ -33,6 +33,18 @@ pub(crate) enum LeaseState {
     Held,
 }
 
+/// The password that a connection's client has been sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GivenPassword {
+    /// The handshake is not complete.
+    None,
+    Secret,
+    Java {
+        /// The bytes that the client had sent by then.
+        after_bytes: u64,
+    },
+}
+
 /// What the core knows of one connection.
 pub(crate) struct Connection {
     pub(crate) state: Arc<ConnectionState>,
@@ -47,6 +59,7 @@ pub(crate) struct Connection {
     pub(crate) timeout_ms: i32,
     /// A move of the session up to this zxid precedes this connection.
     pub(crate) attached_at: Zxid,
+    pub(crate) password: GivenPassword,
     lease_state: LeaseState,
 }
 
@@ -64,6 +77,12 @@ impl Connection {
     /// The session and its timeout.
     pub(crate) fn session_touch(&self) -> SessionTouch {
         SessionTouch { session: self.session, timeout_ms: self.timeout_ms }
+    }
+
+    /// True if the client has gone on after a handshake with Java's password, and so has that.
+    pub(crate) fn holds_javas_password(&self) -> bool {
+        let received = self.state.received_bytes();
+        matches!(self.password, GivenPassword::Java { after_bytes } if received > after_bytes)
     }
 
     pub(crate) fn lease_state(&self) -> LeaseState {
@@ -183,6 +202,7 @@ impl Connections {
             output: OutputCost::default(),
             timeout_ms: 0,
             attached_at: Zxid::ZERO,
+            password: GivenPassword::None,
             lease_state: LeaseState::Unleased,
         };
 

@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid};
 use tree::{Tree, View};
-use wire::ElectionNotification;
+use wire::{ElectionNotification, SecretRecord};
 use zab::{
     Comparison, ElectionCause, EnsembleId, ForeignServer, LogPosition, Membership, Notification,
     Overlap, PeerFault, QuorumConfig, StoredIdentity,
@@ -203,6 +203,8 @@ pub enum DiskOp {
     SaveMembership(Membership),
     /// Makes the ensemble's identity durable or removes it, and reports that.
     SaveIdentity(Option<StoredIdentity>),
+    /// Makes the secret durable. It is not reported, because what depends on it is logged later.
+    SaveSecret(Box<SecretRecord>),
     /// Records durably that this server is ahead of its ensemble and must stay out of it.
     Quarantine {
         /// This server's last zxid.

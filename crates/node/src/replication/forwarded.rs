@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use base::SessionId;
 use bytes::Bytes;
-use wire::{DecodeError, Id, Limits, OpCode, QuorumPacket, Reader, Record};
+use wire::{DecodeError, Id, Limits, OpCode, PasswordRequest, QuorumPacket, Reader, Record};
 
 /// The only identity of a request that stands in for one of a session that has moved. No auth
 /// provider has this scheme.
@@ -81,6 +81,14 @@ impl ForwardedRequest {
         let body = Bytes::copy_from_slice(&timeout_ms.to_be_bytes());
         let op = OpCode::CreateSession.code();
         ForwardedRequest { session, cxid: 0, op, body, identities: Arc::default() }
+    }
+
+    /// A request about session passwords, which belongs to no session.
+    pub(crate) fn passwords(request: &PasswordRequest) -> ForwardedRequest {
+        let mut body = Vec::new();
+        request.write(&mut body);
+        let (session, op) = (SessionId::NONE, OpCode::Admin.code());
+        ForwardedRequest { session, cxid: 0, op, body: body.into(), identities: Arc::default() }
     }
 
     /// A `sync` that the learner sends on its own behalf.

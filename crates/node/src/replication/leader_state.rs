@@ -77,6 +77,8 @@ pub(crate) struct LeaderState {
     pub(crate) cumulative_followers: BTreeSet<ServerId>,
     replies: VecDeque<PendingReply>,
     pub(crate) arbiter: ResyncArbiter,
+    /// During a return to Java's passwords, the marked sessions whose clients hold those.
+    pub(crate) returned: BTreeSet<SessionId>,
     confirmed: PingSeq,
     /// The time of the last tick. After a pause, no session expires before `grace_until_ms`.
     ticked_ms: i64,

@@ -3,6 +3,7 @@
 //! ZAB's own messages are [`Packet`]s. Forwarded requests, session revalidation and digest reports
 //! share the same links.
 
+use alloc::boxed::Box;
 use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -12,7 +13,7 @@ use bytes::Bytes;
 use wire::{
     DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, LEARNER_DATA, LearnerData,
     LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, LogEntry, PacketKind, QuorumPacket,
-    Reader, Record, SessionTouch, Txn,
+    Reader, Record, SecretRecord, SessionTouch, Txn,
 };
 use zab::{
     IdentityReport, Membership, Notification, Packet, QuorumConfig, State, TreeCheck, TreeDigest,
@@ -63,6 +64,12 @@ pub enum PeerMessage {
     /// Learner to leader: the sync is still in progress. It is sent as an empty PING, which a Java
     /// leader would mistake for the acknowledgement of NEWLEADER (C-052).
     SyncHeartbeat,
+    /// Leader to learner: the ensemble's secret, before NEWLEADER and at each change.
+    Secret(Box<SecretRecord>),
+    /// Leader to learner, before LEADERINFO: the leader has no secret.
+    SecretQuery,
+    /// Learner to leader: the answer to [`PeerMessage::SecretQuery`], if the learner has a secret.
+    SecretOffer(Box<SecretRecord>),
 }
 
 fn write(out: &mut Vec<u8>, kind: PacketKind, zxid: Zxid, data: Option<&[u8]>) {
@@ -114,6 +121,11 @@ impl PeerMessage {
             PeerMessage::LeaseRequest(lease, request) => write_lease(*lease, request, out),
             PeerMessage::LeaseReply(lease, reply) => write_lease(*lease, reply, out),
             PeerMessage::Resync => write(out, PacketKind::Resync, Zxid::NONE, None),
+
+            PeerMessage::Secret(record) | PeerMessage::SecretOffer(record) => {
+                write(out, PacketKind::Secret, Zxid::NONE, Some(record.to_text().as_bytes()));
+            }
+            PeerMessage::SecretQuery => write(out, PacketKind::Secret, Zxid::NONE, None),
         }
     }
 
@@ -154,6 +166,7 @@ impl PeerMessage {
             PacketKind::DigestReport => PeerMessage::DigestReport(read_digest_report(zxid, data)?),
             PacketKind::HandOver => PeerMessage::HandOver,
             PacketKind::Lease => PeerMessage::LeaseRequest(data.read()?, data.read()?),
+            PacketKind::Secret => PeerMessage::SecretOffer(read_secret(packet)?),
 
             PacketKind::Proposal
             | PacketKind::Failover
@@ -214,6 +227,8 @@ impl PeerMessage {
             PacketKind::Rejected => PeerMessage::Zab(Packet::Rejected(zxid)),
             PacketKind::Identity => read_identity(packet)?,
 
+            PacketKind::Secret if packet.data.is_none() => PeerMessage::SecretQuery,
+            PacketKind::Secret => PeerMessage::Secret(read_secret(packet)?),
             PacketKind::DigestQuery => PeerMessage::DigestQuery,
             PacketKind::Resync => PeerMessage::Resync,
             PacketKind::HandOver => PeerMessage::HandOverRefused,
@@ -272,6 +287,11 @@ fn read_digest_report(zxid: Zxid, mut data: Reader<'_>) -> Result<DigestReport, 
 fn read_identity(packet: &QuorumPacket<'_>) -> Result<PeerMessage, DecodeError> {
     let report = packet.data.and_then(parse_identity).ok_or_else(|| unexpected(packet))?;
     Ok(PeerMessage::Zab(Packet::Identity(report)))
+}
+
+fn read_secret(packet: &QuorumPacket<'_>) -> Result<Box<SecretRecord>, DecodeError> {
+    let text = packet.data.and_then(|data| core::str::from_utf8(data).ok());
+    text.and_then(SecretRecord::parse).map(Box::new).ok_or_else(|| unexpected(packet))
 }
 
 fn parse_identity(text: &[u8]) -> Option<Arc<IdentityReport>> {
@@ -481,6 +501,9 @@ mod tests {
     const IDENTITY: &[u8] = b"id=00000000000000a1\ncommitted=true\njoined=1,3\ndata=true";
     const CONFIG: &[u8] = b"server.1=a:1:2\nversion=5";
 
+    const SECRET: SecretRecord =
+        SecretRecord { secret: wire::Secret::new([1, 2]), passwords: wire::Passwords::Java };
+
     fn round_trip(
         message: &PeerMessage,
         read: impl Fn(&QuorumPacket<'_>) -> Result<PeerMessage, DecodeError>,
@@ -521,6 +544,7 @@ mod tests {
             PeerMessage::Pong(9, vec![]),
             PeerMessage::Request(request),
             PeerMessage::HandOver,
+            PeerMessage::SecretOffer(Box::new(SECRET)),
             PeerMessage::LeaseRequest(
                 LEASE,
                 LeaseRequest::Release { session: SessionId(2), idle_ms: 40 },
@@ -574,6 +598,8 @@ mod tests {
             PeerMessage::DigestQuery,
             PeerMessage::Resync,
             PeerMessage::HandOverRefused,
+            PeerMessage::Secret(Box::new(SECRET)),
+            PeerMessage::SecretQuery,
         ] {
             assert_eq!(round_trip(&message, PeerMessage::decode_from_leader), message);
         }

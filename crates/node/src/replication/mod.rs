@@ -31,6 +31,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use base::{Now, Zxid};
+use wire::SecretRecord;
 use zab::LogPosition;
 
 pub use self::digests::{DigestReport, DigestStatus};
@@ -40,7 +41,7 @@ pub use self::effect::{
 pub use self::forwarded::ForwardedRequest;
 pub(crate) use self::leader_state::{LeaderState, SyncWaiter};
 pub(crate) use self::learner_state::{LearnerState, LearnerSyncWaiter, Revalidation};
-pub(crate) use self::member::{QuorumMember, SessionMessage};
+pub(crate) use self::member::{QuorumMember, SessionMessage, is_new_data};
 pub use self::message::{
     Entry, PeerMessage, decode_notification, encode_notification, lists_secure_port,
 };
@@ -72,6 +73,24 @@ impl Replication {
 
     pub(crate) fn member_mut(&mut self) -> Option<&mut QuorumMember> {
         if let Replication::Quorum(member) = self { Some(member) } else { None }
+    }
+
+    pub(crate) fn secret(&self) -> Option<&SecretRecord> {
+        match self {
+            Replication::Standalone(log) => log.secret.as_ref(),
+            Replication::Quorum(member) => member.secret(),
+        }
+    }
+
+    /// Replaces the primary's record. It is durable before any later transaction.
+    pub(crate) fn store_secret(&mut self, record: SecretRecord) {
+        match self {
+            Replication::Standalone(log) => {
+                log.secret = Some(record);
+                log.effects.push_back(Effect::Disk(DiskOp::SaveSecret(Box::new(record))));
+            }
+            Replication::Quorum(member) => member.store_secret(record),
+        }
     }
 
     pub(crate) fn propose(&mut self, role: &mut Role, now: Now, batch: AppendBatch) {

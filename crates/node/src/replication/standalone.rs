@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use base::{Zxid, mutant};
+use wire::SecretRecord;
 
 use super::effect::{DiskOp, Effect};
 use super::message::Entry;
@@ -21,6 +22,7 @@ pub(crate) struct Standalone {
     pub(crate) restore_step: Option<RestoreStep>,
     /// True while a restore replaces the log. Its transactions then commit no more.
     is_replaced: bool,
+    pub(crate) secret: Option<SecretRecord>,
 }
 
 impl Standalone {

@@ -1,4 +1,4 @@
-//! An operator's requests to list and close sessions (C-195).
+//! An operator's requests to list and close sessions (C-195), and to switch their passwords.
 //!
 //! # Invariants
 //! - Only the identities of the connection decide about access. `skipACL` grants nothing.
@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use base::SessionId;
 use bytes::Bytes;
 use wire::admin::{AdminRequest, OPERATOR_CXID};
-use wire::{DecodeError, ErrorCode, OpCode, Reader};
+use wire::{DecodeError, ErrorCode, OpCode, Reader, Record};
 
 use super::{Context, ServerCore};
 use crate::client::{ClientRequest, ForcedClose, PendingRequest};
@@ -44,6 +44,12 @@ impl ServerCore {
         let target = match Reader::new(&request.body, self.settings.limits).read() {
             // A close passes even without access, so that its refusal is reported below.
             Ok(AdminRequest::CloseSession { session }) => session,
+            Ok(AdminRequest::SwitchPasswords { is_secret }) if access == SessionAccess::Close => {
+                let mut body = Vec::new();
+                self.switch_passwords(cx, is_secret).write(&mut body);
+                return Ok(body);
+            }
+            Ok(AdminRequest::SwitchPasswords { .. }) => return Err(ErrorCode::NoAuth),
             _ if access == SessionAccess::None => return Err(ErrorCode::NoAuth),
             Ok(query) => return cx.sink.answer_query(&query, cx.replica, self.sessions.local()),
             Err(DecodeError::Unknown { .. }) => return Err(ErrorCode::Unimplemented),

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use base::{SessionId, Zxid, mutant};
 use tree::ConnId;
-use wire::{ConnectResponse, LeaseRequest, OpCode, SessionTouch, session_password};
+use wire::{ConnectResponse, LeaseRequest, OpCode, PasswordCheck, SessionTouch};
 
 use super::{Context, ServerCore};
 use crate::client::{Connection, Handshake, LeaseState, PendingRequest, RequestMeta};
@@ -44,7 +44,7 @@ impl ServerCore {
         if self.role.is_read_only() || starts_local {
             self.connect_locally(cx, conn, handshake, timeout_ms);
         } else if is_new {
-            let session = self.sessions.new_id(&cx.replica.tree);
+            let session = self.sessions.new_id(&cx.replica.tree, self.passwords());
             self.connections.attach(conn, session, timeout_ms);
             self.create_global_session(cx, conn, session, timeout_ms);
         } else if self.sessions.is_alive(handshake.session) {
@@ -132,8 +132,13 @@ impl ServerCore {
         let Handshake { session, last_zxid_seen, .. } = *handshake;
 
         // Session ids are public, so the old connection stays unless the password matches (C-002).
-        if !handshake.password_matches {
-            return self.reject_session(cx, conn);
+        match self.check_password(handshake) {
+            PasswordCheck::Right => {}
+            // A rejection would end the session for its client, which another server may yet serve.
+            PasswordCheck::Unknown if cx.replica.tree.has_session(session) => {
+                return self.close_connection(cx, conn);
+            }
+            PasswordCheck::Unknown | PasswordCheck::Wrong => return self.reject_session(cx, conn),
         }
 
         self.close_connection_of(cx, session);
@@ -202,7 +207,8 @@ impl ServerCore {
 
     /// Completes the handshake of an attached connection: sends the connect response and lets the
     /// connection read requests.
-    pub(super) fn establish(&self, cx: &mut Context<'_>, conn: ConnId) {
+    pub(super) fn establish(&mut self, cx: &mut Context<'_>, conn: ConnId) {
+        let Some(password) = self.give_password(conn) else { return };
         let Some(connection) = self.connections.get(conn) else { return };
         let SessionTouch { session, timeout_ms } = connection.session_touch();
         if connection.lease_state() == LeaseState::Leased {
@@ -217,7 +223,7 @@ impl ServerCore {
             protocol_version: connection.state.keeper.protocol_version(),
             timeout_ms,
             session,
-            password: session_password(session),
+            password,
             read_only: connection.read_only,
         };
 

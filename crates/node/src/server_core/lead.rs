@@ -2,7 +2,7 @@
 
 use base::{Now, ServerId, mutant};
 use wire::admin::OPERATOR_CXID;
-use wire::{ErrorCode, OpCode, SessionTouch, WriteRequest};
+use wire::{ErrorCode, OpCode, Reader, SessionTouch, WriteRequest};
 use zab::{Input, PeerFault};
 
 use super::{Context, ServerCore};
@@ -53,6 +53,11 @@ impl ServerCore {
             Some(OpCode::CloseSession) => {
                 self.sessions.set_closing(session);
                 preparer.close_session(tree, now, caller);
+            }
+            Some(OpCode::Admin) => {
+                if let Ok(request) = Reader::new(&request.body, self.settings.limits).read() {
+                    self.handle_password_request(cx, request);
+                }
             }
             Some(op) if op.is_write() => {
                 self.prepare_forwarded_write(cx, from, request, op, caller)

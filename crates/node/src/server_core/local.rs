@@ -6,7 +6,7 @@
 
 use base::{SessionId, mutant};
 use tree::{ConnId, TrackedSession};
-use wire::{ErrorCode, OpCode, WriteRequest};
+use wire::{ErrorCode, OpCode, PasswordCheck, WriteRequest};
 
 use super::{Context, ServerCore};
 use crate::client::{ClientRequest, Handshake, PendingRequest};
@@ -36,9 +36,10 @@ impl ServerCore {
         }
 
         let tree = &cx.replica.tree;
+        let is_right = || self.check_password(handshake) == PasswordCheck::Right;
         let session = match handshake.session {
-            SessionId::NONE => self.sessions.new_id(tree),
-            session if handshake.password_matches && self.sessions.is_alive(session) => session,
+            SessionId::NONE => self.sessions.new_id(tree, self.passwords()),
+            session if is_right() && self.sessions.is_alive(session) => session,
             // A client with a global session must try another server.
             session if tree.has_session(session) => return self.close_connection(cx, conn),
             // The session was local, here or elsewhere, and no longer exists.

@@ -7,6 +7,7 @@
 //! Each module adds methods to [`ServerCore`]:
 //! - `requests`, `apply`, `drain`: a request's start, its commit, and the reads that waited for it.
 //! - `handshake`, `sessions`, `local`: how sessions begin, move and expire.
+//! - `passwords`: which session passwords hold, and how they are switched.
 //! - `membership`: changes of role.
 //! - `lead`, `learn`, `relay`: forwarding, on a leader, a learner and an observer master.
 //! - `grants`, `leases`, `suspension`: fast failover on a leader, on a member and in an election.
@@ -25,6 +26,7 @@ mod requests;
 mod apply;
 mod drain;
 mod handshake;
+mod passwords;
 mod sessions;
 
 mod admin;
@@ -114,6 +116,7 @@ pub struct ServerCore {
     replication: Replication,
     restore: restore::Restore,
     failover: Failover,
+    password_return: passwords::PasswordReturn,
     /// True while the watches of closed connections are freed, one slice per tick.
     is_reclaiming: bool,
     reported_keeper_offer: Option<KeeperOffer>,
@@ -167,6 +170,7 @@ impl ServerCore {
             role: Role::Looking { since_ms: now.mono_ms },
             replication,
             restore: restore::Restore::Idle,
+            password_return: passwords::PasswordReturn::default(),
             is_reclaiming: false,
             reported_keeper_offer: None,
             failover,
@@ -239,6 +243,7 @@ impl ServerCore {
             self.role.preparer().map(Preparer::deadline_ms),
             self.failover.poll_timeout(),
             self.sessions.poll_timeout(),
+            self.password_scan_at_ms(),
             self.is_reclaiming.then_some(0),
             self.intake.poll_timeout(&self.connections),
         ];

@@ -38,6 +38,7 @@ impl ServerCore {
         self.report_keeper_offer(cx);
         self.check_suspension(cx);
         self.close_ended_leases(cx);
+        self.return_passwords(cx);
 
         if self.is_reclaiming {
             self.is_reclaiming = cx.replica.watches.with(|watches| watches.reclaim());

@@ -14,6 +14,7 @@ use alloc::vec::Vec;
 
 use base::{Now, SessionId, mutant};
 use tree::{SessionTracker, TrackedSession, Tree};
+use wire::Passwords;
 
 use self::ids::SessionIds;
 pub(crate) use self::moves::{Move, Moves, is_move, move_cxid};
@@ -68,9 +69,9 @@ impl Sessions {
         self.get(session).map_or(0, |tracked| tracked.timeout_ms)
     }
 
-    pub(crate) fn new_id(&mut self, tree: &Tree) -> SessionId {
+    pub(crate) fn new_id(&mut self, tree: &Tree, passwords: Passwords) -> SessionId {
         loop {
-            let session = self.ids.next();
+            let session = passwords.apply_mark(self.ids.next());
             // The wall clock may have gone back since an earlier process created its sessions.
             let is_taken = self.get(session).is_some() || tree.has_session(session);
             if session != SessionId::NONE && !is_taken {

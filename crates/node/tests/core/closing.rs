@@ -21,7 +21,7 @@ pub fn connect(harness: &mut Harness, conn: ConnId, session: SessionId) -> Sessi
         last_zxid_seen: harness.applied(),
         timeout_ms: TIMEOUT_MS,
         session,
-        password_matches: true,
+        password: Some(wire::session_password(session)),
         read_only: None,
     };
     let connected = harness.connect(conn, handshake);

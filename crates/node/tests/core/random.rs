@@ -195,7 +195,7 @@ impl Run {
             last_zxid_seen: Zxid(seen.max(really_seen)),
             timeout_ms: i32::try_from(2000 + self.prng.below(8000)).unwrap(),
             session: SessionId(session),
-            password_matches: session != 0 && !wrong_password,
+            password: (!wrong_password).then(|| wire::session_password(SessionId(session))),
             read_only: Some(false),
         };
         let caller = Caller { session, is_user };
@@ -257,7 +257,7 @@ impl Run {
     fn expect_session(&mut self, conn: ConnId, handshake: &Handshake) {
         let timeout_ms = i64::from(handshake.timeout_ms);
         let last_seen_ms = self.harness.now.mono_ms;
-        let Handshake { session: SessionId(session), password_matches, .. } = *handshake;
+        let Handshake { session: SessionId(session), password, .. } = *handshake;
         let is_ahead = handshake.last_zxid_seen > self.harness.applied();
         if let Some(connection) = self.connections.get_mut(&conn) {
             connection.is_ahead = is_ahead;
@@ -274,7 +274,7 @@ impl Run {
             }
             self.next_session += 1;
         } else if let Some(known) = self.sessions.get_mut(&session)
-            && password_matches
+            && password.is_some()
             && !known.is_closing
         {
             (known.timeout_ms, known.last_seen_ms, known.conn) = (timeout_ms, last_seen_ms, conn);

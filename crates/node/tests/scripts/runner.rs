@@ -24,7 +24,7 @@ use rookeeper_scripts::command::{self, Words};
 use rookeeper_scripts::golden::Runner;
 use rookeeper_scripts::reply;
 use tree::{ConnId, DigestScheme, ExtendedTypes, Options};
-use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn, password_matches, session_password};
+use wire::{ErrorCode, Limits, LogEntry, OpCode, Txn, session_password};
 
 use crate::world::{Harness, Request, THROTTLED_AFTER_MS, printed_time, settings};
 
@@ -160,7 +160,7 @@ impl ScriptRunner {
             last_zxid_seen: Zxid(args.number("seen").unwrap_or(0)),
             timeout_ms: args.number("timeout").unwrap_or(4000),
             session,
-            password_matches: password_matches(session, Some(&password)),
+            password: Some(password),
             read_only: (!args.has("old")).then_some(false),
         };
         let harness = self.harness();

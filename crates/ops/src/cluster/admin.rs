@@ -105,6 +105,10 @@ impl Admin {
         Ok((config, reports))
     }
 
+    pub(super) fn client(&self) -> &Client {
+        &self.client
+    }
+
     pub(super) fn notify(&self, line: &str) {
         self.caller.notify(line);
     }

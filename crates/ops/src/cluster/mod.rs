@@ -9,6 +9,7 @@
 mod admin;
 mod change;
 mod local_access;
+mod passwords;
 mod rules;
 mod stop;
 mod stop_rules;
@@ -19,6 +20,7 @@ mod wait;
 pub use admin::{Admin, Caller};
 pub use change::{Change, ChangeOptions, ChangeOutcome};
 pub use local_access::allow_local_reconfig;
+pub use passwords::switch_passwords;
 pub use rules::{quorum_size, voters};
 pub use stop::check_stop;
 pub use stop_rules::{StopAnswer, StopVerdict};

@@ -400,6 +400,9 @@ fn describe_fault(fault: PeerFault) -> &'static str {
         PeerFault::AheadOfMaster => "the observer has newer transactions than this follower",
         PeerFault::ForeignEnsemble => "it has the data of another ensemble",
         PeerFault::RelayFull => "too many relayed requests await the leader's reply",
+        PeerFault::NoSecret => {
+            "it cannot check secret session passwords; `rookeeper cluster passwords java` lets it in"
+        }
         PeerFault::NotAcking => "no ACK within syncLimit; check whether its disk has stalled",
     }
 }

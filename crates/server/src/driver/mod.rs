@@ -163,6 +163,8 @@ pub(crate) struct Driver {
     pub(crate) has_progress: AtomicBool,
     /// The mode, for tasks that read it without the lock or wait for it to change.
     pub(crate) mode: watch::Sender<ServerMode>,
+    /// The secret, for tasks that read it without the lock.
+    secret: Mutex<Option<wire::Secret>>,
     /// The connections to other members; `None` if standalone.
     pub(crate) links: Option<PeerLinks>,
 }
@@ -178,6 +180,7 @@ impl Driver {
     ) -> Driver {
         let shared = engine.shared().clone();
         let mode = watch::Sender::new(engine.core.mode());
+        let secret = Mutex::new(engine.core.secret().map(|record| record.secret));
         let state = DriverState {
             sessions: Directory::new(engine.core.schemes().clone()),
             writers,
@@ -212,8 +215,15 @@ impl Driver {
             ticked_at_ms: AtomicI64::new(clock.mono_ms()),
             has_progress: AtomicBool::new(false),
             mode,
+            secret,
             links,
         }
+    }
+
+    /// The ensemble's secret, once this server has it.
+    #[expect(dead_code, reason = "admission is to read it")]
+    pub(crate) fn secret(&self) -> Option<wire::Secret> {
+        *self.secret.lock()
     }
 
     /// The server's id, for the log; `None` if standalone.

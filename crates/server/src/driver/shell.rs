@@ -72,6 +72,8 @@ impl DriverShell<'_> {
 
         if matches!(effect, Effect::Notify(..) | Effect::Disk(DiskOp::SaveIdentity(_))) {
             *links.identity.lock() = core.identity_report();
+        } else if let Effect::Disk(DiskOp::SaveSecret(record)) = effect {
+            *self.driver.secret.lock() = Some(record.secret);
         }
     }
 }

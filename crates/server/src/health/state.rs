@@ -4,6 +4,7 @@ use engine::explain_obstacle;
 use formats::finding::{Finding, Kind};
 use node::ServerMode;
 use storage::ReplacedFiles;
+use wire::Passwords;
 
 use crate::driver::Driver;
 use crate::net::services::Services;
@@ -15,6 +16,7 @@ pub(super) fn check(driver: &Driver, services: &Services) -> Vec<Finding> {
     let kept = *driver.shared.kept_history.lock();
     let findings = [
         check_obstacle(driver),
+        check_passwords(driver),
         check_memory(driver),
         check_limits_file(services),
         kept.and_then(|kept| check_kept_files(kept, driver.clock.now().wall_ms)),
@@ -29,6 +31,37 @@ fn check_obstacle(driver: &Driver) -> Option<Finding> {
 
     let obstacle = driver.lock().engine.core.obstacle()?;
     Some(Finding::of_message(Kind::KeptOut, &explain_obstacle(obstacle)))
+}
+
+fn check_passwords(driver: &Driver) -> Option<Finding> {
+    let state = driver.lock();
+    let core = &state.engine.core;
+    let passwords = core.secret()?.passwords;
+
+    // The members agree on the passwords, so one speaks for all if there is a leader.
+    let is_primary = matches!(core.mode(), ServerMode::Leading | ServerMode::Standalone);
+    if passwords == Passwords::Java {
+        return is_primary.then(|| {
+            Finding::new(
+                Kind::SessionPasswords,
+                "session passwords are Java's, so any client can take over another's session",
+                "once every member runs this release for good, run \
+                 `rookeeper cluster passwords secret --config zoo.cfg` on one",
+            )
+        });
+    }
+
+    let kept_out = core.servers_without_secret();
+    let server = kept_out.first().filter(|_| is_primary || core.mode() == ServerMode::Looking)?;
+    Some(Finding::new(
+        Kind::SessionPasswords,
+        format!(
+            "server {} is kept out, because it cannot check secret session passwords",
+            server.0
+        ),
+        "start this release there, or run `rookeeper cluster passwords java --config zoo.cfg` on a \
+         member that serves",
+    ))
 }
 
 fn check_memory(driver: &Driver) -> Option<Finding> {

@@ -52,7 +52,7 @@ use crate::driver::Driver;
 use crate::health::spawn_monitor;
 use crate::net::tls::ServerTls;
 use crate::quorum::{QuorumTasks, announce_loading};
-use crate::runtime::{Stage, random_seed, single_threaded};
+use crate::runtime::{Stage, random_secret, random_seed, single_threaded};
 
 /// How long shutdown waits for the inbox to drain while clients keep sending.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -201,7 +201,8 @@ impl Server {
 
         // Bind first, so that a port in use is reported before any data file is touched.
         let runtime = single_threaded()?;
-        let settings = engine_settings(config);
+        let spare_secret = Some(random_secret()?);
+        let settings = EngineSettings { spare_secret, ..engine_settings(config) };
         let systemd = ServiceManager::from_env().map(Arc::new);
         let loading = load(config, &tls, &settings, &metrics, systemd.clone());
         let loading = bind_ports_during(config, &tls, loading);

@@ -161,6 +161,7 @@ pub(super) fn engine_settings(config: &ServerConfig) -> EngineSettings {
             large_threshold: limits.large_request_threshold_bytes.map(|bytes| bytes as usize),
             large_bytes: limits.large_request_max_bytes as usize,
         },
+        spare_secret: None,
     }
 }
 

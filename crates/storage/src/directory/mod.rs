@@ -1,7 +1,7 @@
 //! A server's data directories: their lock and their marker files, and the entry point to all
 //! storage operations on them.
 
-mod ensemble_id;
+mod checked_files;
 mod file_check;
 mod given_up;
 mod java_process;

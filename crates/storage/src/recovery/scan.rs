@@ -11,8 +11,8 @@ use crate::disk::{Disk, Entry};
 use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::file_name::{
-    ENSEMBLE_FILE, FileName, LOCK_FILE, QUARANTINE_FILE, RESTORING_FILE, STANDALONE_FILE,
-    UNFINISHED_PREFIX, WRITERS_FILE,
+    ENSEMBLE_FILE, FileName, LOCK_FILE, QUARANTINE_FILE, RESTORING_FILE, SECRET_FILE,
+    STANDALONE_FILE, UNFINISHED_PREFIX, WRITERS_FILE,
 };
 use crate::finding::{Case, Finding};
 use crate::layout::Layout;
@@ -184,6 +184,7 @@ fn is_known(entry: &Entry) -> bool {
         WATERMARK_FILE,
         QUARANTINE_FILE,
         ENSEMBLE_FILE,
+        SECRET_FILE,
         STANDALONE_FILE,
         WRITERS_FILE,
         EpochFile::Accepted.name(),

@@ -65,6 +65,17 @@ pub struct StoredIdentity {
     pub fork: Fork,
 }
 
+/// What the ensemble's secret means to a server. Only the caller has the secret itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum SecretUse {
+    /// The server knows of no such thing.
+    Unknown,
+    /// It works with servers that know none.
+    Optional,
+    /// Sessions depend on it, so the server helps to elect none that knows no secret.
+    Required,
+}
+
 /// What a server tells others about its data. Java servers tell nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IdentityReport {
@@ -88,6 +99,8 @@ pub struct IdentityReport {
     pub may_lack_writes: bool,
     /// True if the last digest from a leader has differed from the server's own.
     pub is_disputed: bool,
+    /// True if the server can hold the ensemble's secret. Release 0.4.0 cannot.
+    pub knows_secret: bool,
 }
 
 impl IdentityReport {

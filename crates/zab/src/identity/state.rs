@@ -9,7 +9,7 @@ use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
-use super::{EnsembleId, ForeignServer, Fork, Identity, IdentityReport, StoredIdentity};
+use super::{EnsembleId, ForeignServer, Fork, Identity, IdentityReport, SecretUse, StoredIdentity};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct IdentityState {
@@ -36,6 +36,7 @@ pub(crate) struct IdentityState {
     pub(crate) is_disputed: bool,
     /// As in [`IdentityReport::may_lack_writes`], while this server leads.
     pub(crate) may_lack_writes: bool,
+    pub(crate) secret_use: SecretUse,
 }
 
 impl IdentityState {
@@ -57,6 +58,7 @@ impl IdentityState {
             is_blank: false,
             is_disputed: false,
             may_lack_writes: false,
+            secret_use: SecretUse::Unknown,
         };
 
         // A clone stores each epoch that it accepts. Only Java joins one without doing so.
@@ -104,6 +106,7 @@ impl IdentityState {
             // Damaged files may have had any znodes.
             is_blank: last == Zxid::ZERO || self.is_blank && last != Zxid::NONE,
             is_disputed: self.is_disputed,
+            knows_secret: self.secret_use != SecretUse::Unknown,
             ..IdentityReport::default()
         }
     }

@@ -6,8 +6,8 @@
 //! joined=any
 //! ```
 //! A clone has an empty `joined` and `clone=true`. The file adds `epoch`, and `fork` if there has
-//! been one. A report adds `fork`, `data`, `blank`, `loading`, `shared`, `incomplete`, `disputed`
-//! and `evidence.*`. Unknown keys are skipped, so that a later release can add some.
+//! been one. A report adds `fork`, `data`, `blank`, `loading`, `shared`, `incomplete`, `disputed`,
+//! `secret` and `evidence.*`. Unknown keys are skipped, so that a later release can add some.
 //!
 //! In a stored file, `joined` can also be a list of servers, which counts as empty.
 
@@ -131,6 +131,9 @@ impl fmt::Display for IdentityReport {
         if self.is_disputed {
             writeln!(f, "disputed=true")?;
         }
+        if self.knows_secret {
+            writeln!(f, "secret=true")?;
+        }
 
         if let Some(shared) = self.shared {
             writeln!(f, "shared={}", shared.0)?;
@@ -157,6 +160,7 @@ impl FromStr for IdentityReport {
             evidence: parse_evidence(text).ok(),
             may_lack_writes: find(text, "incomplete") == Some("true"),
             is_disputed: find(text, "disputed") == Some("true"),
+            knows_secret: find(text, "secret") == Some("true"),
             shared: value(text, "shared").ok().map(Zxid),
         })
     }

@@ -14,7 +14,7 @@ use super::role::Role;
 use crate::config::Membership;
 use crate::contract::Effect;
 use crate::election::ElectionContext;
-use crate::identity::{EnsembleId, IdentityReport};
+use crate::identity::{EnsembleId, IdentityReport, SecretUse};
 use crate::packet::Packet;
 use crate::vote::{Notification, State, Vote};
 
@@ -39,6 +39,22 @@ impl<P: Clone> Peer<P> {
         if let Some(state) = &mut self.identity {
             state.is_disputed = is_disputed;
         }
+    }
+
+    /// Records what the ensemble's secret means to this server from now on.
+    pub fn set_secret_use(&mut self, secret_use: SecretUse) {
+        if let Some(state) = &mut self.identity {
+            state.secret_use = secret_use;
+        }
+    }
+
+    /// The reachable members whose notifications show that they cannot hold a secret.
+    pub fn members_without_secret(&self) -> impl Iterator<Item = ServerId> {
+        let reports = self.identity.iter().flat_map(|state| &state.reports);
+        let unable = reports.filter(|(_, report)| {
+            report.as_ref().is_none_or(|report| !report.knows_secret && !report.is_loading)
+        });
+        unable.map(|(server, _)| *server).filter(|server| self.config().contains(*server))
     }
 
     /// True if this server and one that knows ids do not have the same.
@@ -136,8 +152,16 @@ impl<P: Clone> Peer<P> {
         let own = Vote { epoch: self.epochs.current(), zxid: self.history.last(), leader: self.me };
 
         let would_adopt = notification.state != State::Looking || vote > own;
+        if !would_adopt {
+            return false;
+        }
+
+        // Such a leader would expire the sessions. One that a quorum follows already has done so.
+        let ends_sessions = notification.state == State::Looking
+            && self.identity.as_ref().is_some_and(|state| state.secret_use == SecretUse::Required)
+            && self.members_without_secret().any(|member| member == vote.leader);
         let knows_candidate = vote.leader == from || self.has_current_report(vote.leader);
-        would_adopt && knows_candidate && self.is_foreign_leader(now_ms, vote.leader)
+        ends_sessions || knows_candidate && self.is_foreign_leader(now_ms, vote.leader)
     }
 
     /// Handles a notification that must not reach the election. Returns false for any other.

@@ -30,6 +30,7 @@ struct Slot {
     connection: Option<Connection>,
     /// The slot's latest session, which may have ended.
     session: SessionId,
+    password: [u8; PASSWORD_LEN],
     /// True if the server must disconnect after the step's last reply.
     expects_close: bool,
     /// True if the connection is no longer pinged.
@@ -225,7 +226,7 @@ impl ClientDriver {
             }
             Handshake::WrongPassword => {
                 self.slots[slot].connection = None;
-                let mut password = session_password(old);
+                let mut password = self.slots[slot].password;
                 password[0] ^= 1;
                 self.try_invalid_handshake(
                     slot,
@@ -282,7 +283,7 @@ impl ClientDriver {
         seen: &mut Vec<Observation>,
     ) -> Result<()> {
         let session = self.slots[slot].session;
-        let password = session_password(session);
+        let password = self.slots[slot].password;
         let request = match how {
             Handshake::New { timeout_ms, read_only, null_password } => ConnectRequest {
                 password: (!null_password).then_some(&[0; PASSWORD_LEN]),
@@ -298,6 +299,7 @@ impl ClientDriver {
         match answer {
             Some(answer) if answer.session != SessionId::NONE => {
                 self.slots[slot].session = answer.session;
+                self.slots[slot].password = answer.password;
                 self.slots[slot].connection = Some(connection);
             }
             Some(_) => self.wait_for_close(slot, Some(connection), seen),

@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use base::{SessionId, Zxid};
 use wire::{
     Acl, Buffer, ClientInfo, ConnectResponse, DecodeError, MultiResult, OpCode, Reader, Stat, Text,
-    read_results, session_password,
+    read_results,
 };
 
 use crate::processes::client::{self, Frame, reader};
@@ -95,10 +95,10 @@ impl Context {
         if *session == SessionId::NONE {
             return format!("no session, password={password:02x?} {end}");
         }
+        // The passwords differ (C-252). A reconnect shows whether one holds.
         let index = self.session_index(*session);
-        let password = if *password == session_password(*session) { "right" } else { "wrong" };
         let server = session.0 >> 56;
-        format!("session {index} of server {server}, password={password} {end}")
+        format!("session {index} of server {server}, {end}")
     }
 
     /// Formats a notification.

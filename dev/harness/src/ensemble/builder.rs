@@ -60,6 +60,7 @@ pub struct EnsembleBuilder<'a> {
     has_short_history: bool,
     is_dynamic: bool,
     shares_quorum_port: bool,
+    has_java_passwords: bool,
 }
 
 /// How the members reach each other.
@@ -82,6 +83,8 @@ impl Ensemble {
             has_short_history: true,
             is_dynamic: false,
             shares_quorum_port: false,
+            // Otherwise the ensemble would keep out a founder that starts late.
+            has_java_passwords: kinds.iter().any(|kind| *kind != kinds[0]),
         }
     }
 
@@ -117,6 +120,13 @@ impl<'a> EnsembleBuilder<'a> {
     /// Gives all members the same quorum port.
     pub fn shared_quorum_port(self) -> Self {
         Self { shares_quorum_port: true, ..self }
+    }
+
+    /// Begins with Java's session passwords if one of these `kinds` is not Rookeeper, because it
+    /// joins later.
+    pub fn open_to<'k>(self, kinds: impl IntoIterator<Item = &'k Kind>) -> Self {
+        let has_java = kinds.into_iter().any(|kind| matches!(kind, Kind::Java(_)));
+        Self { has_java_passwords: self.has_java_passwords || has_java, ..self }
     }
 
     /// Runs each member on its own host of `network`.
@@ -178,6 +188,7 @@ impl<'a> EnsembleBuilder<'a> {
     fn member_settings(&self, ensemble: &Ensemble, id: Id) -> Settings {
         let mut settings = (self.customize)(id, (self.settings)(&ensemble.folder(id)));
         settings.port = Some(ensemble.ports[&id].client);
+        settings.has_java_passwords |= self.has_java_passwords;
         if self.has_short_history {
             // First, so that a test can override it.
             settings.lines.insert(0, "commitLogCount=500".into());

@@ -8,10 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use base::SessionId;
 use rookeeper_client::{BoxFuture, Runtime, Server, Tokio, Transport};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use wire::{Frames, Limits, OpCode, RequestHeader};
+use wire::{ConnectResponse, Frames, Limits, OpCode, RequestHeader};
 
 use crate::processes::client::{Session, reader};
 
@@ -29,10 +28,16 @@ pub struct ConnectionCutter {
     current_budget: Arc<Mutex<Option<Arc<Budget>>>>,
     is_blocked: Arc<AtomicBool>,
     pending_kill: Arc<Mutex<Option<SessionKiller>>>,
+    /// The first bytes that the client has read, which have its first session's password.
+    first_reply: Arc<Mutex<Vec<u8>>>,
 }
 
-/// A server and a session to close on it, just before the client sends a request with this opcode.
-pub type SessionKiller = (SocketAddr, SessionId, OpCode);
+/// The server on which to close the client's first session, just before the client sends a request
+/// with this opcode.
+pub type SessionKiller = (SocketAddr, OpCode);
+
+/// The length of a connect response, with its frame.
+const HANDSHAKE_BYTES: usize = 41;
 
 /// The point at which a connection is cut.
 #[derive(Clone, Copy, Debug)]
@@ -79,9 +84,17 @@ impl ConnectionCutter {
             headers.any(|header: RequestHeader| header.op == op.code())
         };
         let due = self.pending_kill.lock().unwrap_or_else(PoisonError::into_inner).take_if(is_due);
-        due.map_or(Ok(()), |(server, session, _)| {
-            Session::reconnect_by_id(server, session)?.close()
-        })
+        let Some((server, _)) = due else { return Ok(()) };
+
+        let reply = self.first_reply.lock().unwrap_or_else(PoisonError::into_inner);
+        let body = reply.get(4..).unwrap_or_default();
+        Session::end(server, &ConnectResponse::decode(body, Limits::default())?)
+    }
+
+    fn record_read(&self, bytes: &[u8]) {
+        let mut reply = self.first_reply.lock().unwrap_or_else(PoisonError::into_inner);
+        let room = HANDSHAKE_BYTES - reply.len();
+        reply.extend(bytes.iter().take(room));
     }
 
     /// Arms a cut on the current connection.
@@ -160,6 +173,7 @@ impl AsyncRead for CuttableTransport {
         let mut part = ReadBuf::new(buffer.initialize_unfilled_to(most));
         let polled = Pin::new(&mut self.transport).poll_read(cx, &mut part);
         let count = part.filled().len();
+        self.cutter.record_read(part.filled());
         buffer.advance(count);
         spend(&self.budget.read, count);
         polled

@@ -337,12 +337,20 @@ impl Session {
         retry("the server resumes the session", IO_TIMEOUT, || self.reconnect(address))
     }
 
-    /// Resumes a session given only its id, from which the password is derived.
+    /// Resumes a session with the password that Java derives from its id.
     ///
     /// # Errors
     /// Returns an error if the server rejects the session.
     pub fn reconnect_by_id(address: SocketAddr, id: SessionId) -> Result<Session> {
         Session::connect(address, &connect_request(id, &wire::session_password(id)))
+    }
+
+    /// Ends the session that a server has granted with this response.
+    ///
+    /// # Errors
+    /// Returns an error if the server rejects the session.
+    pub fn end(address: SocketAddr, granted: &ConnectResponse) -> Result<()> {
+        Session::connect(address, &connect_request(granted.session, &granted.password))?.close()
     }
 
     fn connect(address: SocketAddr, request: &ConnectRequest<'_>) -> Result<Session> {

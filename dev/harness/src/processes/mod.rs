@@ -13,6 +13,7 @@ pub mod dir_checksum;
 pub mod kdc;
 pub mod kind;
 pub mod ports;
+mod secret_file;
 pub mod server;
 pub mod server_conditions;
 pub mod standalone;

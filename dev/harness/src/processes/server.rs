@@ -18,7 +18,7 @@ use crate::processes::runner::{Outcome, Runner};
 use crate::processes::status::{Status, WORD_DEADLINE, four_letter_word, send_word};
 use crate::processes::usage::Usage;
 use crate::processes::wait::{wait_for, wait_until};
-use crate::processes::{ports, server_conditions};
+use crate::processes::{ports, secret_file, server_conditions};
 
 /// Time limit for a server to start serving, including log replay.
 const START_DEADLINE: Duration = Duration::from_secs(60);
@@ -75,6 +75,9 @@ pub struct Settings {
     /// If true, the server starts from the `zoo.cfg` that is already in `folder`. Otherwise each
     /// start writes that file from these settings.
     pub keeps_config: bool,
+    /// If true, data without a secret begins with Java's session passwords, as after `rookeeper
+    /// cluster passwords java`. Other kinds of servers can then take its place at any time.
+    pub has_java_passwords: bool,
 }
 
 impl Settings {
@@ -99,6 +102,7 @@ impl Settings {
             jvm: ["-Xmx512m", "-XX:+UseSerialGC", SHORT_RUN].map(String::from).into(),
             wrapper: Vec::new(),
             keeps_config: false,
+            has_java_passwords: false,
         }
     }
 
@@ -148,6 +152,12 @@ impl Settings {
     pub fn with_varied_threads(mut self) -> Self {
         self.properties.extend(server_conditions::threads_property(Conditions::current()));
         self
+    }
+
+    /// Sets [`Settings::has_java_passwords`].
+    #[must_use]
+    pub fn with_java_passwords(self) -> Self {
+        Self { has_java_passwords: true, ..self }
     }
 
     /// Creates `dataDir`, with the file `myid`.
@@ -448,6 +458,9 @@ impl Server {
 
     fn launch(kind: &Kind, settings: &Settings, port: u16) -> Result<Self> {
         let config = write_config(settings, port)?;
+        if settings.has_java_passwords && matches!(kind, Kind::Rookeeper(_)) {
+            secret_file::write_if_missing(&settings.data_dir)?;
+        }
         let log = File::options().create(true).append(true).open(log_path(settings))?;
         let mut command = kind.command(&config, &settings.properties, &settings.jvm);
         if let Some((wrapper, args)) = settings.wrapper.split_first() {

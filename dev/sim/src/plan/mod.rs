@@ -209,6 +209,7 @@ impl Plan {
             sasl: self.sasl,
             has_keeper: self.has_keeper(),
             has_waits: self.has_waits(),
+            has_secret: true,
             log_bytes_max: self.log_bytes_max,
             has_autopurge: self.has_autopurge,
             ticks: if self.has_gray_failures() { Ticks::USUAL } else { Ticks::SHORT },

@@ -70,6 +70,8 @@ pub(crate) struct Profile {
     pub(crate) has_keeper: bool,
     /// True if a limit or low memory may refuse requests.
     pub(crate) has_waits: bool,
+    /// True if the server has a secret. Scripts have none, so that they can name sessions by id.
+    pub(crate) has_secret: bool,
 }
 
 impl Profile {
@@ -84,6 +86,7 @@ impl Profile {
         ticks: Ticks::SHORT,
         has_keeper: false,
         has_waits: false,
+        has_secret: false,
     };
 }
 
@@ -103,6 +106,7 @@ pub(super) fn settings(
         force_sync,
         ticks,
         has_keeper,
+        has_secret,
         ..
     }: Profile,
     hash_seed: u64,
@@ -160,5 +164,6 @@ pub(super) fn settings(
             snap_bytes_max: None,
         },
         load: if capacity == Capacity::Unlimited { LoadLimits::UNLIMITED } else { small },
+        spare_secret: has_secret.then(|| wire::Secret::new([0, hash_seed.into()])),
     }
 }

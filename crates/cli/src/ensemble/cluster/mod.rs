@@ -4,6 +4,7 @@
 mod list;
 mod local_access;
 mod ok_to_stop;
+mod passwords;
 mod session;
 
 use std::net::IpAddr;
@@ -77,6 +78,18 @@ pub enum Cluster {
         after_help = "Examples:\n  rookeeper cluster transfer-leader\n  rookeeper cluster transfer-leader 2"
     )]
     TransferLeader(TransferLeader),
+
+    /// Make session passwords secret after a migration, or hand out Java's before going back.
+    ///
+    /// With Java's passwords, any client can take over another's session. Secret ones protect the
+    /// sessions that begin afterward, and keep out members that run Apache ZooKeeper or release
+    /// 0.4.0. The way back makes each client reconnect once, and ends when all have Java's
+    /// passwords. It needs --config on a server or the super user, and also works on a standalone
+    /// server.
+    #[command(
+        after_help = "Examples:\n  rookeeper cluster passwords secret --config zoo.cfg\n  rookeeper cluster passwords java --config zoo.cfg"
+    )]
+    Passwords(passwords::Passwords),
 }
 
 #[derive(clap::Args)]
@@ -155,6 +168,7 @@ impl Cluster {
             Cluster::Add(Add { change, .. })
             | Cluster::Remove(ById { change, .. })
             | Cluster::Promote(ById { change, .. }) => &change.options,
+            Cluster::Passwords(it) => &it.options,
         };
         let mut admin = session::connect(&options.connection).await?;
         let result = self.run_with(&mut admin).await.map(|output| output.print(options.json));
@@ -179,6 +193,7 @@ impl Cluster {
             Cluster::TransferLeader(it) => {
                 cluster::transfer_leader(admin, it.id, it.wait).await.map(transfer_output)
             }
+            Cluster::Passwords(it) => it.run(admin).await,
         }
     }
 }

@@ -99,6 +99,11 @@ impl QuorumMember {
         message: PeerMessage,
     ) -> Option<SessionMessage> {
         match message {
+            PeerMessage::Zab(Packet::LearnerInfo(info))
+                if self.requires_secret() && !info.knows_secret() =>
+            {
+                self.keep_out(role, now, from)
+            }
             PeerMessage::Zab(Packet::LearnerInfo(info)) => {
                 self.handle_learner_info(role, tree, now, from, info)
             }
@@ -145,6 +150,10 @@ impl QuorumMember {
             }
             PeerMessage::DigestQuery => self.handle_digest_query(role),
             PeerMessage::Resync => self.handle_resync(role, now, from),
+
+            PeerMessage::Secret(record) => self.handle_secret(role, now, *record),
+            PeerMessage::SecretQuery => self.handle_secret_query(from),
+            PeerMessage::SecretOffer(record) => self.handle_secret_offer(role, now, from, *record),
         }
         None
     }

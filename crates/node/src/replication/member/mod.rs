@@ -11,6 +11,7 @@
 mod diff_check;
 mod inputs;
 mod resync;
+mod secret;
 mod tree_stage;
 
 use alloc::boxed::Box;
@@ -27,6 +28,8 @@ use zab::{
 
 use self::diff_check::DiffCheck;
 pub(crate) use self::inputs::SessionMessage;
+use self::secret::SharedSecret;
+pub(crate) use self::secret::is_new_data;
 use self::tree_stage::TreeStage;
 use super::activation::ActivationGate;
 use super::digests::DigestMonitor;
@@ -98,6 +101,7 @@ pub(crate) struct QuorumMember {
     /// The log generation of `appends`.
     append_generation: u64,
     pub(crate) digests: DigestMonitor,
+    secret: SharedSecret,
     /// The tree that the next FOLLOWERINFO or OBSERVERINFO reports.
     reported_tree: Option<TreeDigest>,
     /// The tree from the files or from the last snapshot, if that ends at the start of an epoch.
@@ -161,6 +165,7 @@ impl QuorumMember {
             appends: OpenBatch::default(),
             append_generation: 0,
             digests: DigestMonitor::default(),
+            secret: SharedSecret::default(),
             reported_tree: None,
             first_tree: None,
             diff_check: None,
@@ -312,6 +317,7 @@ impl QuorumMember {
         self.epoch_start = epoch.start_zxid();
         self.digests.handle_epoch_established();
         self.diff_check = None;
+        self.settle_secret();
 
         // Until now the tree may have had uncommitted transactions, which no snapshot may contain
         // (ZOOKEEPER-1549).
@@ -482,6 +488,9 @@ impl QuorumMember {
             let is_master = self.peer.followed_leader().is_some();
             *capabilities =
                 if is_master { self.leader_capabilities } else { self.own_capabilities };
+            self.ask_for_secret(to);
+        } else if let Packet::NewLeader(..) = packet {
+            self.share_secret(to);
         }
 
         if let Packet::Pong(ping_seq) = packet {

@@ -30,6 +30,7 @@ impl QuorumMember {
         self.update_blank(tree);
 
         self.diff_check = None;
+        self.secret.is_from_leader = false;
         self.synced_entries = 0;
         self.synced_bytes = 0;
         self.handle_zab_input(role, now, Input::Connected(leader));

@@ -49,7 +49,9 @@ impl DriverShell<'_> {
                 let hosts = self.driver.busiest.lock().recent_clients(PATHS_MAX, self.now.mono_ms);
                 hosts.write(&mut out);
             }
-            AdminRequest::CloseSession { .. } => unreachable!("the core closes sessions"),
+            AdminRequest::CloseSession { .. } | AdminRequest::SwitchPasswords { .. } => {
+                unreachable!("the core makes the changes")
+            }
         }
         Ok(out)
     }

@@ -58,6 +58,10 @@ pub struct LearnerStatus {
     pub is_synced: bool,
     /// True if it has connected with a tree of this server's history.
     pub has_matching_tree: bool,
+    /// True once it has been sent its history, and so gets all that follows.
+    pub has_history: bool,
+    /// See [`IdentityReport::knows_secret`].
+    pub knows_secret: bool,
 }
 
 /// When and how a learner is sent each transaction.
@@ -286,6 +290,8 @@ impl LearnerSet {
             is_observer: learner.is_observer(),
             is_synced: learner.is_synced(),
             has_matching_tree: learner.has_matching_tree,
+            has_history: learner.sent_upto.is_some(),
+            knows_secret: self.report(server).is_some_and(|report| report.knows_secret),
         })
     }
 

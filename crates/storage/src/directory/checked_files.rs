@@ -1,6 +1,6 @@
-//! `rookeeper.ensemble`, which names the ensemble that a member's data belongs to (C-150). Its text
-//! is ZAB's, followed by a checksum line: a flipped bit must not yield another id. Java ignores the
-//! file.
+//! `rookeeper.ensemble`, which names the ensemble that a member's data belongs to (C-150), and
+//! `rookeeper.secret` (C-252). The text of each is the core's, followed by a checksum line: a
+//! flipped bit must not yield another id or key. Java ignores both files.
 
 use std::io;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use super::DataDirectory;
 use crate::disk::{Access, Disk};
 use crate::epochs::write_atomically;
 use crate::error::Error;
-use crate::file_name::{ENSEMBLE_FILE, FileName};
+use crate::file_name::{ENSEMBLE_FILE, FileName, SECRET_FILE};
 use crate::layout::Layout;
 use crate::old_files::remove_if_exists;
 use crate::staging::names;
@@ -29,7 +29,16 @@ impl Layout {
     /// # Errors
     /// If the disk fails.
     pub fn read_ensemble_file(&self, disk: &dyn Disk) -> Result<Option<String>, Error> {
-        let path = self.snap_dir.join(ENSEMBLE_FILE);
+        self.read_checked(disk, ENSEMBLE_FILE, "ensemble id")
+    }
+
+    fn read_checked(
+        &self,
+        disk: &dyn Disk,
+        name: &str,
+        what: &str,
+    ) -> Result<Option<String>, Error> {
+        let path = self.snap_dir.join(name);
         let file = match disk.open(&path, Access::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(Error::io("open", &path))?,
@@ -42,7 +51,7 @@ impl Layout {
         let text = whole.rsplit_once(CHECKSUM_KEY).map(|(text, _)| text);
         let text = text.filter(|text| with_checksum(text) == whole);
         if text.is_none() {
-            tracing::warn!(file = %path.display(), "ensemble id damaged; it counts as none");
+            tracing::warn!(file = %path.display(), "{what} damaged; it counts as none");
         }
         Ok(text.map(str::to_owned))
     }
@@ -68,23 +77,43 @@ impl DataDirectory {
     /// # Errors
     /// If the disk fails.
     pub fn save_ensemble_file(&self, text: Option<&str>) -> Result<(), Error> {
+        self.save_checked(ENSEMBLE_FILE, text)
+    }
+
+    /// The text of the file with the secret, if there is an intact one.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn read_secret_file(&self) -> Result<Option<String>, Error> {
+        self.layout.read_checked(&*self.disk, SECRET_FILE, "secret")
+    }
+
+    /// Replaces the file with the secret, atomically and durably.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn save_secret_file(&self, text: &str) -> Result<(), Error> {
+        self.save_checked(SECRET_FILE, Some(text))
+    }
+
+    fn save_checked(&self, name: &str, text: Option<&str>) -> Result<(), Error> {
         self.recreate_if_moved()?;
 
         let dir = &self.layout.snap_dir;
-        let path = self.ensemble_path();
+        let path = dir.join(name);
         let Some(text) = text else {
             remove_if_exists(&*self.disk, &path)?;
             return self.disk.sync_dir(dir).map_err(Error::io("sync", dir));
         };
 
-        let unfinished = dir.join(format!("{ENSEMBLE_FILE}.tmp"));
+        let unfinished = dir.join(format!("{name}.tmp"));
         write_atomically(&*self.disk, &unfinished, &path, &with_checksum(text))
     }
 
-    /// True if the file with the ensemble's id is gone, and the data is still there.
+    /// True if this file beside the snapshots is gone, and the data is still there.
     #[must_use]
-    pub fn has_lost_ensemble_file(&self) -> bool {
-        let opened = self.disk.open(&self.ensemble_path(), Access::Read);
+    pub fn has_lost_file(&self, name: &str) -> bool {
+        let opened = self.disk.open(&self.layout.snap_dir.join(name), Access::Read);
         opened.is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
             && self.placement.check().is_ok()
             && matches!(self.has_data_files(), Ok(true))
