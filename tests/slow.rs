@@ -85,6 +85,7 @@ mod ensemble {
     mod elections {
         mod addresses;
         mod peers;
+        mod strangers;
     }
 
     mod failover {

@@ -15,6 +15,7 @@
 //! | `shared` | [`Shared`], the state that all steps use |
 //! | `transfer`, `restore` | the log for a learner; an administrator's snapshot |
 //! | `links`, `callers` | the [`LinkTable`]; two servers that claim one id |
+//! | `admission` | whether a server that calls is a member |
 //! | `busy` | keepalives for a core that is busy |
 //! | `remedy` | what an operator reads when a member does not serve |
 #![deny(clippy::wildcard_enum_match_arm)]
@@ -23,6 +24,7 @@ mod disk_queue;
 mod restore;
 mod shared;
 
+mod admission;
 mod boot;
 mod busy;
 mod callers;
@@ -34,6 +36,7 @@ mod remedy;
 mod transfer;
 mod turn;
 
+pub use admission::{Applicant, Ground, Line, explain_refusal};
 pub use boot::{EngineSettings, boot, recover, recover_tree};
 pub use busy::{BusyDetector, CoreSample};
 pub use callers::{Caller, Contest};

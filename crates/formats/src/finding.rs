@@ -101,6 +101,8 @@ kinds! {
     KeptOut = "kept-out", Error;
     /// Sessions have Java's passwords, or a member is kept out because they have not.
     SessionPasswords = "session-passwords", Note;
+    /// The member has refused a server that is not known to be a member.
+    ServerRefused = "server-refused", Note;
     /// A check was not made.
     NotChecked = "not-checked", Unchecked;
 

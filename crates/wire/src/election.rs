@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use base::{ServerId, Zxid};
 
+use crate::admission::Pass;
 use crate::jute::{DecodeError, Limits, Reader, Record, text};
 
 /// The maximum size of an election notification, in bytes.
@@ -104,6 +105,8 @@ pub struct ElectionNotification {
     pub pending_config: Option<String>,
     /// The sender's ensemble id, as text. An extension that follows the pending configuration.
     pub identity: Option<String>,
+    /// Shows that the sender is a member. An extension that follows the ensemble id.
+    pub pass: Option<Pass>,
 }
 
 impl ElectionNotification {
@@ -120,11 +123,12 @@ impl ElectionNotification {
         Self::VERSION.write(out);
         Some(self.config.as_deref().unwrap_or_default().as_bytes()).write(out);
 
-        if self.pending_config.is_some() || self.identity.is_some() {
-            self.pending_config.as_deref().map(str::as_bytes).write(out);
-        }
-        if let Some(identity) = &self.identity {
-            Some(identity.as_bytes()).write(out);
+        // An absent extension is null if another follows it.
+        let pass = self.pass.map(Pass::to_text);
+        let extensions = [&self.pending_config, &self.identity, &pass];
+        let count = extensions.iter().rposition(|it| it.is_some()).map_or(0, |last| last + 1);
+        for extension in &extensions[..count] {
+            extension.as_deref().map(str::as_bytes).write(out);
         }
     }
 
@@ -153,6 +157,7 @@ impl ElectionNotification {
             config: None,
             pending_config: None,
             identity: None,
+            pass: None,
         };
 
         if !input.rest().is_empty() {
@@ -167,6 +172,7 @@ impl ElectionNotification {
                 let mut extension = || input.buffer().ok()?.map(|it| text(it).into_owned());
                 notification.pending_config = extension();
                 notification.identity = extension();
+                notification.pass = extension().and_then(|text| Pass::parse(&text));
             }
         }
 
@@ -231,6 +237,7 @@ mod tests {
             config: Some("version=0".into()),
             pending_config: None,
             identity: None,
+            pass: None,
         };
         let mut bytes = Vec::new();
         let pending = ElectionNotification {

@@ -9,7 +9,7 @@
 //! - `connect`, `request`, `response`, `multi`, `watch`: the messages of the client port.
 //! - `op`, `error_code`, `acl`, `stat`, `path`, `password`: the values in those messages.
 //! - `txn`: transactions, as the log and proposals hold them.
-//! - `election`, `quorum`, `quorum_auth`: the messages between servers.
+//! - `election`, `quorum`, `quorum_auth`, `admission`: the messages between servers.
 //! - `admin`, `counter`, `lease`, `secret`: Rookeeper's extensions.
 //! - `keeper/`: ClickHouse Keeper's extensions.
 //! - `legacy`: what ZooKeeper 3.4 knows of the protocol.
@@ -23,6 +23,7 @@ mod jute;
 
 mod acl;
 pub mod admin;
+mod admission;
 mod connect;
 pub mod counter;
 mod election;
@@ -45,6 +46,7 @@ mod txn;
 mod watch;
 
 pub use acl::{Acl, Id, Perms};
+pub use admission::{Fingerprint, Inquiry, InquiryAnswer, Pass, PeerRefusal};
 pub use connect::{ConnectRequest, ConnectResponse, PASSWORD_LEN};
 pub use election::{ElectionGreeting, ElectionNotification, NOTIFICATION_BYTES_MAX};
 pub use error_code::ErrorCode;

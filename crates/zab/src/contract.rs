@@ -74,6 +74,9 @@ pub enum Input<P> {
     /// The next packet from this server is a PROPOSAL or INFORM that changes the configuration to
     /// this one. Transactions are opaque to the peer, so the caller must report that.
     ReconfigProposed(ServerId, Arc<QuorumConfig>),
+    /// There is a sign that a server has data, although no vote of it counts: a caller that is not
+    /// admitted has said so under its id, or the server leads and has refused this one.
+    DataClaimed(ServerId),
     /// A server is unreachable on the election port.
     Unreachable(ServerId),
     /// The link to a leader, which [`Effect::Connect`] asked for, is open.

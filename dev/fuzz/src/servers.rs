@@ -38,6 +38,7 @@ pub fn election(bytes: &[u8]) {
         let mut server = start();
         let mut frames = Frames::new(&bytes[consumed..], Limits::new(NOTIFICATION_BYTES_MAX, 0));
         while let Ok(Some(payload)) = frames.next_frame() {
+            let _ = wire::InquiryAnswer::read(payload);
             let Ok(message) = ElectionNotification::read(payload) else { continue };
             server.receive(PeerInput::Notified(greeting.server, Box::new(message)));
         }
@@ -56,6 +57,7 @@ pub fn elections() -> Vec<Vec<u8>> {
         config: Some(config.into()),
         pending_config: None,
         identity: Some("id=00000000000000a1\ncommitted=true\njoined=1,2\ndata=true".into()),
+        pass: Some(wire::Pass::new(&wire::Secret::new([1, 2]), true)),
     };
     let encode = |messages: &[ElectionNotification]| {
         let mut out = Vec::new();

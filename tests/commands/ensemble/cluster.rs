@@ -60,13 +60,16 @@ fn add_waits_for_the_joiner_and_can_be_repeated() -> Result<()> {
 }
 
 #[test]
-fn add_goes_via_the_observer_role_if_only_members_are_admitted() -> Result<()> {
-    let mut ensemble = new_ensemble("rookeeper.strictMembership=true")?;
+fn add_offers_the_observer_role_for_a_joiner_that_finds_no_leader() -> Result<()> {
+    let mut ensemble = new_ensemble("")?;
     let lines = ensemble.voters(&[1, 2, 3]);
     launch_all(&mut ensemble, &[1, 2], &lines[..2])?;
-    ensemble.launch(3, &Kind::rookeeper(), &lines)?;
+    ensemble.launch(3, &Kind::rookeeper(), &ensemble.voters(&[3, 4]))?;
+    ensemble.wait_until_not_serving(&[3])?;
     let (operator, line) = (Operator::new(ensemble.addrs(&[1])), &lines[2]);
     operator.expect(&format!("add --wait 1 {line}"), 1, "use cluster add --via-observer")?;
+
+    ensemble.launch(3, &Kind::rookeeper(), &lines)?;
     operator.expect(&format!("add --via-observer --dry-run {line}"), 0, "would make server 3")?;
     assert_eq!(ensemble.config(1)?.ids(), [1, 2]);
     operator.expect(&format!("add --via-observer {line}"), 0, "server 3 is now a voter")?;

@@ -15,6 +15,7 @@ use harness::load::{self, BurstEnd, Load};
 use harness::network::Network;
 use harness::slow_disk::with_fsync_delay;
 use harness::{Kind, Server, Settings, ours, ports, wait_until, workspace};
+use rustix::net;
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
 
 use crate::ensemble::failover::kills::{ACKNOWLEDGED, WORKERS};
@@ -72,8 +73,7 @@ fn send_and_wait_for_close(address: SocketAddr, payload: &[u8]) -> Result<()> {
 #[test]
 fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     use PacketKind::{Ack, FollowerInfo, Request};
-    let strict = |folder: &_| load::settings(folder).line("rookeeper.strictMembership=true");
-    let mut ensemble = Ensemble::of(&ours(3)).settings(strict).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
     ensemble[3].kill9()?;
     let leader = ensemble.leader()?;
     let mut session = Session::open(ensemble.addr(leader), 40_000)?;
@@ -81,13 +81,11 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     let close = [encoded(&session.id), encoded(&0), encoded(&OpCode::CloseSession.code())].concat();
     let out_of_order = [info(FollowerInfo, 3, 0), packet(Request, 0, &close), packet(Ack, 0, &[])];
     for (port, payload, reason) in [
-        (quorum, info(FollowerInfo, 9, 0), "there is no line server.9 here"),
         (quorum, info(FollowerInfo, own, 0), "like this server's"),
         (quorum, info(FollowerInfo, 3, 1 << 30), "its acceptedEpoch is implausible"),
         (quorum, packet(FollowerInfo, 0, &encoded(&3_i64)), "a ZooKeeper before 3.4"),
         (quorum, out_of_order.concat(), "unexpected packet"),
         (quorum, Vec::new(), "quorum port: handshake timed out"),
-        (election, greeting(9), "election port: there is no line server.9 here"),
         (election, greeting(own), "election port: its myid"),
         (election, [greeting(3), encoded(&i32::MAX)].concat(), "malformed election message"),
         (election, Vec::new(), "election port: handshake timed out"),
@@ -96,6 +94,15 @@ fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
         ensemble[leader].wait_for_log(reason)?;
         session.create("/n", b"", CreateMode::PersistentSequential).context(reason)?;
     }
+
+    // An unlisted server is admitted from the members' address, so this one calls from another.
+    let socket = net::socket(net::AddressFamily::INET, net::SocketType::STREAM, None)?;
+    net::bind(&socket, &SocketAddr::from(([127, 0, 0, 9], 0)))?;
+    net::connect(&socket, &quorum)?;
+    let mut socket = TcpStream::from(socket);
+    socket.write_all(&info(FollowerInfo, 9, 0))?;
+    ensemble[leader].wait_for_log("quorum port: no member has a line server.9")?;
+    ensure!(socket.read(&mut [0])? == 0, "the server has answered");
     Ok(())
 }
 

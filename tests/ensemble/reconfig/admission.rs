@@ -15,9 +15,10 @@ fn is_admitted_once_added(
     add: fn(&mut Ensemble, &[String]) -> Result<()>,
 ) -> Result<()> {
     let line = ensemble.voter(3).replacen("127.0.0.1", "127.0.0.2", 1);
-    let lines = [ensemble.voter(1), ensemble.voter(2), line];
+    let lines = [ensemble.config(1)?.lines(), vec![line]].concat();
     ensemble.launch(3, &Kind::rookeeper(), &lines)?;
-    wait_until(refusal, TIMEOUT, || Ok(ensemble[1].log().contains(refusal)))?;
+    let leader = ensemble.leader()?;
+    wait_until(refusal, TIMEOUT, || Ok(ensemble[leader].log().contains(refusal)))?;
     assert_eq!(ensemble.mode(3), None);
     add(&mut ensemble, &lines[2..])?;
     let config = ensemble.config(1)?;
@@ -29,11 +30,12 @@ fn is_admitted_once_added(
 
 #[test]
 fn strict_membership_admits_an_added_server() -> Result<()> {
-    let kinds = [Kind::rookeeper(), Kind::rookeeper()];
-    let ensemble = Ensemble::dynamic(&kinds)
-        .customize(|_, it| it.line("rookeeper.strictMembership=true"))
-        .start()?;
-    is_admitted_once_added(ensemble, "there is no line server.3 here", |ensemble, lines| {
+    // Server 3 calls from 127.0.0.1, which must not be a member's address.
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
+    let lines = [1, 2].map(|id| ensemble.voter(id).replacen("127.0.0.1", "127.0.0.3", 1));
+    [1, 2].iter().try_for_each(|id| ensemble.launch(*id, &Kind::rookeeper(), &lines))?;
+
+    is_admitted_once_added(ensemble, "no member has a line server.3", |ensemble, lines| {
         ensemble.reconfig(1, &Change::add(lines)).map(drop)
     })
 }

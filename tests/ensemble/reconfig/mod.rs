@@ -19,4 +19,4 @@ mod recovery;
 mod requests;
 mod rolling;
 mod shared_port;
-mod support;
+pub mod support;

@@ -109,15 +109,21 @@ impl FourLetterWord {
     }
 }
 
-/// A server that is loading answers only `ruoklive` (C-045). That is not sent first, because Java
-/// resets a connection that has unread bytes.
+/// This command's `ruok` is a liveness probe. A server that is loading (C-045) or waits for admission
+/// (C-244) passes only `ruoklive`. That is not sent first, because Java resets a connection that
+/// has unread bytes.
 async fn ask(inspector: &Inspector, server: &Server, request: &[u8]) -> Result<String, WordError> {
     let live = async {
         tokio::time::sleep(LOADING_DELAY).await;
         inspector.send(server, b"ruoklive").await
     };
     tokio::select! {
-        response = inspector.send(server, request) => response,
+        response = inspector.send(server, request) => match response {
+            Err(WordError::NotServing) if request == b"ruok" => {
+                inspector.send(server, b"ruoklive").await
+            }
+            response => response,
+        },
         response @ (Ok(_) | Err(WordError::NotAllowed)) = live, if request == b"ruok" => response,
     }
 }

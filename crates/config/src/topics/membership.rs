@@ -19,8 +19,9 @@ topic! { "Ensemble membership";
     GROUPS: Raw = file("group*").raw("server ids", "none").members();
     /// `weight.N=W` sets the weight of a voter within its group.
     WEIGHTS: Raw = file("weight*").raw("weight", "1").members();
-    /// Refuse servers that no `server.N` line lists. If false, they can follow without a vote.
-    STRICT_MEMBERSHIP: Flag = property("rookeeper.strictMembership").flag(false).members();
+    /// Give data and a vote [only to members](../operations/security.md#members-only). If false,
+    /// any host can follow, or claim a member's id, as in Java.
+    STRICT_MEMBERSHIP: Flag = property("rookeeper.strictMembership").flag(true).members();
     /// Replace a leader that is silent for this long, and keep clients connected meanwhile: see
     /// [failover](../operations/failover.md). At least 60; 0 on any voter turns this off.
     FAILOVER_TIMEOUT: Typed<u32> = property("rookeeper.failoverTimeout")

@@ -69,9 +69,8 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
     let (reply, address) = if let Some(address) = config.client_address(system) {
         let ask =
             |word| request(word, &address, Duration::from_secs(seconds.into())).unwrap_or_default();
-        // Any reply will do, also that the word is not in the whitelist.
-        if level == Level::Loaded && ask("ruok").is_empty() {
-            return Err(format!("no reply from {address}; the server may be loading its data"));
+        if level == Level::Loaded {
+            judge_ruok(&ask("ruok"), &address)?;
         }
         (ask("srvr"), address)
     } else {
@@ -86,6 +85,17 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
 
     let verdict = judge(&reply, level, system.exists(&config.in_data_dir(ACLS_PENDING)));
     verdict.unwrap_or_else(|| Err(format!("no reply from {address} within {seconds} seconds")))
+}
+
+/// Any other reply will do, also that the word is not in the whitelist.
+fn judge_ruok(reply: &str, address: &str) -> Result<()> {
+    if reply.is_empty() {
+        Err(format!("no reply from {address}; the server may be loading its data"))
+    } else if reply.contains("not currently serving") {
+        Err("the server is empty, and waits for its leader to admit it".into())
+    } else {
+        Ok(())
+    }
 }
 
 /// The server sends its certificate before it asks for one, so this needs no identity.

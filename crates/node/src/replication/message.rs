@@ -380,6 +380,7 @@ pub fn encode_notification(
         config: Some(membership.committed.to_text()),
         pending_config: membership.pending.as_deref().map(QuorumConfig::to_text),
         identity: identity.map(ToString::to_string),
+        pass: None,
     }
 }
 

@@ -187,6 +187,12 @@ impl ServerCore {
         self.replication.member().is_some_and(|member| member.peer.may_lack_writes())
     }
 
+    /// What this member tells a server that is looking for a leader.
+    #[must_use]
+    pub fn notification(&self) -> Option<zab::Notification> {
+        self.replication.member()?.peer.notification()
+    }
+
     /// What keeps this member from serving, other than voters that are down.
     #[must_use]
     pub fn obstacle(&self) -> Option<zab::Obstacle> {

@@ -14,6 +14,7 @@ use node::{Effect, PeerInput, PeerMessage};
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
 
+use crate::driver::admission::AdmissionState;
 use crate::driver::jobs::{BackgroundJob, JobQueue};
 use crate::driver::membership::{MembershipView, log_awaited_quorum, log_pending};
 use crate::driver::probes::PeerProbes;
@@ -46,6 +47,7 @@ pub(crate) struct PeerLinks {
     pub(crate) diffs: Transfers,
     pub(crate) snaps: Transfers,
     pub(crate) probes: PeerProbes,
+    pub(crate) admission: AdmissionState,
 }
 
 impl PeerLinks {
@@ -73,6 +75,7 @@ impl PeerLinks {
             diffs: Transfers::default(),
             snaps: Transfers::default(),
             probes: PeerProbes::default(),
+            admission: AdmissionState::default(),
         }
     }
 
@@ -243,6 +246,10 @@ impl PeerLinks {
         let Some(link) = self.link_to(to) else { return };
         if message.is_extension() && !link.has_extensions() {
             return;
+        }
+
+        if let PeerMessage::Zab(Packet::LearnerInfo(_)) = message {
+            return link.append_with_pass(|out| message.write(self.me, out));
         }
 
         link.append(|out| message.write(self.me, out));

@@ -12,12 +12,14 @@
 //! - `combining`: the rules by which threads hand over the lock.
 //! - `shell`, `monitor`: carry out the core's effects, and record its reports.
 //! - `links`, `membership`, `probes`, `jobs`: the links to other members, and their background work.
+//! - `admission`: the refusals of other servers, and of this one.
 //! - `log_queue`, `flush_queue`, `restore`: pass work and results to other threads.
 //! - `timer`, `eviction`, `compactor`: the ticks, and the checks of memory.
 //! - `sessions/`: tells operators who the clients are.
 //! - `completions`, `turn_metrics`, `quorum_metrics`, `follower_lag`: the metrics.
 //! - `state_log`: the log lines about a member's state.
 
+pub(crate) mod admission;
 mod combining;
 pub(crate) mod compactor;
 mod completions;
@@ -221,9 +223,15 @@ impl Driver {
     }
 
     /// The ensemble's secret, once this server has it.
-    #[expect(dead_code, reason = "admission is to read it")]
     pub(crate) fn secret(&self) -> Option<wire::Secret> {
         *self.secret.lock()
+    }
+
+    /// True for an empty member that no leader of its ensemble has admitted yet. It is no copy of
+    /// the data, so a rollout must not go on to the next member.
+    pub(crate) fn awaits_admission(&self) -> bool {
+        self.links.as_ref().is_some_and(|links| links.admission.is_awaited())
+            && self.shared.replica.read().tree.last_zxid() <= base::Zxid::ZERO
     }
 
     /// The server's id, for the log; `None` if standalone.

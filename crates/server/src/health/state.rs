@@ -1,6 +1,6 @@
 //! Turns the state of the core, of the memory and of the limits file into findings.
 
-use engine::explain_obstacle;
+use engine::{explain_obstacle, explain_refusal};
 use formats::finding::{Finding, Kind};
 use node::ServerMode;
 use storage::ReplacedFiles;
@@ -15,13 +15,32 @@ const RECENT_MS: i64 = 7 * 24 * 60 * 60 * 1000;
 pub(super) fn check(driver: &Driver, services: &Services) -> Vec<Finding> {
     let kept = *driver.shared.kept_history.lock();
     let findings = [
-        check_obstacle(driver),
+        check_own_refusal(driver).or_else(|| check_obstacle(driver)),
         check_passwords(driver),
         check_memory(driver),
         check_limits_file(services),
         kept.and_then(|kept| check_kept_files(kept, driver.clock.now().wall_ms)),
     ];
-    findings.into_iter().flatten().collect()
+    findings.into_iter().flatten().chain(check_refused_callers(driver)).collect()
+}
+
+fn check_own_refusal(driver: &Driver) -> Option<Finding> {
+    let links = driver.links.as_ref()?;
+    let (by, refusal) = links.admission.own_refusal()?;
+
+    let message = format!("server {} refuses it: {}", by.0, explain_refusal(links.me, refusal));
+    Some(Finding::of_message(Kind::KeptOut, &message))
+}
+
+/// These are only notes, because any host can cause them, and an error would stop rolling restarts.
+fn check_refused_callers(driver: &Driver) -> impl Iterator<Item = Finding> {
+    let refused = driver.links.iter().flat_map(|links| links.admission.refused_callers());
+
+    refused.map(|((server, source), refusal)| {
+        let reason = explain_refusal(server, refusal);
+        let message = format!("it refuses server {} from {source}: {reason}", server.0);
+        Finding::of_message(Kind::ServerRefused, &message)
+    })
 }
 
 fn check_obstacle(driver: &Driver) -> Option<Finding> {

@@ -223,8 +223,9 @@ impl Server {
         let tasks = config.ensemble.as_ref().zip(ports);
         let tick_ms = settings.core.tick_ms;
         let shared = engine.shared().clone();
+        let key = random_secret()?;
         let (links, tasks) =
-            tasks.map(|(it, ports)| QuorumTasks::new(it, tick_ms, ports, shared)).unzip();
+            tasks.map(|(it, ports)| QuorumTasks::new(it, tick_ms, ports, shared, key)).unzip();
         let tracker = audit.map(|audit| audit.tracker.clone());
         let driver = Arc::new(Driver::new(engine, clock, metrics, tracker, writers, links));
 

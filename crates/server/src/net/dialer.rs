@@ -155,6 +155,20 @@ impl fmt::Display for Endpoint {
     }
 }
 
+/// Looks up the hosts of these endpoints side by side, and waits for all. The caller limits the
+/// time.
+pub(crate) async fn look_up_again(endpoints: &[Endpoint]) {
+    for endpoint in endpoints {
+        endpoint.host.refresh();
+    }
+
+    for Endpoint { host, .. } in endpoints {
+        if host.is_looking_up.get() {
+            host.lookup_ended.notified().await;
+        }
+    }
+}
+
 /// The first connection to one of a member's endpoints that succeeds, and that endpoint. Unlike in
 /// Java, no ICMP probe chooses it (C-099).
 pub(crate) async fn connect_to_any_host(

@@ -18,6 +18,7 @@ use parking_lot::{Condvar, Mutex};
 use storage::LogCursor;
 use tokio::sync::Notify;
 use tokio::time::timeout;
+use wire::{Limits, Packets, Pass};
 
 use crate::memory::MemoryBudget;
 use crate::net::link_stats::LinkStats;
@@ -49,6 +50,8 @@ pub(crate) struct Link {
     pub(crate) log_cursor: Mutex<Option<LogCursor>>,
     /// True once the peer has announced support for the extension packets.
     has_extensions: AtomicBool,
+    /// What this server shows to its leader. Unset on a link to a learner.
+    pass: OnceLock<Pass>,
     /// A heartbeat that confirms no ping round. Unset until the core has sent one of its own.
     keepalive: OnceLock<Vec<u8>>,
     outbox: Mutex<Outbox>,
@@ -126,6 +129,7 @@ impl Link {
             stats: LinkStats::start(),
             log_cursor: Mutex::default(),
             has_extensions: AtomicBool::new(false),
+            pass: OnceLock::new(),
             keepalive: OnceLock::new(),
             outbox: Mutex::default(),
             blocked: Notify::new(),
@@ -142,6 +146,10 @@ impl Link {
 
     pub(crate) fn has_extensions(&self) -> bool {
         self.has_extensions.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_pass(&self, pass: Pass) {
+        self.pass.get_or_init(|| pass);
     }
 
     pub(crate) fn set_keepalive(&self, me: ServerId, packet: Packet<Entry>) {
@@ -168,6 +176,18 @@ impl Link {
         }
         outbox.append(write);
         self.record_appended(&mut outbox, 1);
+    }
+
+    /// Like [`Link::append`] for a learner's first packet, which gets the link's pass.
+    pub(crate) fn append_with_pass(&self, write: impl FnOnce(&mut Vec<u8>)) {
+        let mut bytes = Vec::new();
+        write(&mut bytes);
+
+        let packet = Packets::new(&bytes, Limits::default()).next_packet().ok().flatten();
+        self.append(|out| match self.pass.get().zip(packet) {
+            Some((pass, packet)) => pass.write_packet(packet, out),
+            None => out.extend_from_slice(&bytes),
+        });
     }
 
     /// Like [`Link::append`], with a PROPOSAL for each entry of the batch.

@@ -1,7 +1,7 @@
 //! The exchange of votes with one peer, over one connection at a time.
 //!
 //! The task of a member lives as long as the member is listed. That of another server ends with its
-//! connection.
+//! connection. A connection gets here only once its server is admitted.
 
 use std::cell::RefCell;
 use std::io;
@@ -11,19 +11,21 @@ use std::time::{Duration, Instant};
 
 use base::ServerId;
 use bytes::{Buf, BytesMut};
-use engine::{Caller, Contest};
-use node::zab::{IdentityReport, Input, Membership, Notification};
-use node::{PeerInput, WrongProtocol, encode_notification};
+use engine::{Caller, Contest, Ground};
+use node::zab::{IdentityReport, Input, Membership, Notification, State};
+use node::{PeerInput, WrongProtocol, decode_notification, encode_notification};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use wire::{
-    ElectionGreeting, ElectionNotification, Frames, Limits, NOTIFICATION_BYTES_MAX, begin_frame,
-    end_frame,
+    ElectionGreeting, ElectionNotification, Frames, Limits, NOTIFICATION_BYTES_MAX, Pass,
+    begin_frame, end_frame,
 };
 
 use super::auth::{PeerAuth, reject_unexpected_sasl};
 use super::directory::{Directory, describe, election_address};
+use super::gate::Gate;
 use super::rival::{Call, PROBE_TIMEOUT_MS, Rival, identify};
+use super::visitor::Visitor;
 use crate::config::MultiAddress;
 use crate::driver::Driver;
 use crate::driver::membership::MembershipView;
@@ -31,7 +33,7 @@ use crate::net::dialer::Endpoint;
 use crate::net::transport::Transport;
 
 /// Timeout for writing a vote.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long sent data may remain unacknowledged before the connection is closed. After a long
 /// outage TCP would retransmit only minutes later; a new connection delivers the vote at once.
@@ -59,7 +61,7 @@ type Votes = watch::Receiver<Option<Notification>>;
 
 /// An inbound connection from a peer.
 pub(super) enum Inbound {
-    /// The peer has the greater id, so its connection is kept.
+    /// A connection that is kept: the peer has the greater id, or was a visitor.
     Established(Call),
     /// The peer has the smaller id, and asks this server to connect to it. Includes the addresses
     /// in its greeting.
@@ -71,6 +73,9 @@ pub(super) struct LinkContext {
     pub(super) auth: Rc<PeerAuth>,
     pub(super) driver: Arc<Driver>,
     pub(super) directory: Rc<Directory>,
+    pub(super) gate: Rc<Gate>,
+    /// Takes the connections to servers that are not admitted.
+    pub(super) visitors: mpsc::Sender<Visitor>,
     pub(super) me: ServerId,
     /// `reconfigEnabled`: a member may have moved while this server was away.
     pub(super) is_dynamic: bool,
@@ -78,6 +83,15 @@ pub(super) struct LinkContext {
 }
 
 impl LinkContext {
+    /// Records that the ensemble has a leader, if the vote shows that.
+    pub(super) fn record_leader_in(&self, vote: &ElectionNotification) {
+        if let Some(links) = &self.driver.links
+            && decode_notification(vote).state != State::Looking
+        {
+            links.admission.record_leader_seen();
+        }
+    }
+
     fn probe_if_refused(&self, peer: ServerId, error: &io::Error) {
         if let Some(links) =
             self.driver.links.as_ref().filter(|_| error.kind() == io::ErrorKind::InvalidData)
@@ -138,19 +152,22 @@ pub(super) struct ElectionLink {
     backoff: Duration,
     /// The server that has opened the last inbound connection that was kept.
     caller: Option<Caller>,
+    /// Why the server of the current or the last connection is admitted.
+    ground: Ground,
     rival: Rival,
 }
 
 type Connection = (Transport, BytesMut);
 
-/// Connects to an election port, sends the greeting, and authenticates.
+/// Connects to an election port, sends the greeting, and authenticates. Returns the connection and
+/// the endpoint that has answered.
 pub(super) async fn dial_and_greet(
     directory: &Directory,
     auth: &PeerAuth,
     me: ServerId,
     multi_address: MultiAddress,
     endpoints: &[Endpoint],
-) -> io::Result<Connection> {
+) -> io::Result<(Connection, Endpoint)> {
     let (transport, endpoint) = directory.dial(endpoints).await?;
     let addresses = directory.view.borrow().own.peers.iter().map(election_address).collect();
     let greeting = ElectionGreeting { server: me, addresses };
@@ -161,17 +178,19 @@ pub(super) async fn dial_and_greet(
     }
     transport.write_all(bytes).await?;
     let received = auth.initiate(&transport, endpoint.host.name()).await?;
-    Ok((transport, received))
+    Ok(((transport, received), endpoint))
 }
 
 pub(super) fn frame_notification(
     notification: Notification,
     membership: &Membership,
     identity: Option<&IdentityReport>,
+    pass: Option<Pass>,
 ) -> Vec<u8> {
     let mut frame = Vec::new();
     let start = begin_frame(&mut frame);
-    encode_notification(notification, membership, identity).write(&mut frame);
+    let message = encode_notification(notification, membership, identity);
+    ElectionNotification { pass, ..message }.write(&mut frame);
     end_frame(&mut frame, start);
     frame
 }
@@ -195,6 +214,7 @@ impl ElectionLink {
             failure: Rc::default(),
             backoff: Duration::ZERO,
             caller: None,
+            ground: Ground::Unchecked,
             rival: Rival::default(),
         }
     }
@@ -232,8 +252,9 @@ impl ElectionLink {
 
     async fn handle_inbound(&mut self, call: Inbound) -> Option<Connection> {
         match call {
-            Inbound::Established(Call { caller, transport, received }) => {
+            Inbound::Established(Call { caller, transport, received, ground }) => {
                 self.caller = Some(caller);
+                self.ground = ground;
                 // The name may resolve only now that the peer runs, and may fail later, so cache
                 // its addresses.
                 for endpoint in self.listed_endpoints() {
@@ -251,7 +272,8 @@ impl ElectionLink {
     /// Connects to the peer. The connection is kept if this server has the greater id; otherwise
     /// the peer connects back.
     async fn connect(&mut self) -> Option<Connection> {
-        let mut endpoints = self.listed_endpoints();
+        let listed = self.listed_endpoints();
+        let mut endpoints = listed.clone();
         if endpoints.is_empty() || self.context.is_dynamic {
             let claimed = std::mem::take(&mut self.claimed).into_iter();
             endpoints.extend(claimed.filter(|it| !endpoints.contains(it)).collect::<Vec<_>>());
@@ -259,13 +281,17 @@ impl ElectionLink {
 
         let LinkContext { directory, auth, me, multi_address, .. } = &*self.context;
         match dial_and_greet(directory, auth, *me, *multi_address, &endpoints).await {
-            Ok(connection) => {
+            Ok((connection, endpoint)) => {
                 if self.unreachable.take().is_some() {
                     tracing::info!(server = self.peer.0, "peer reachable again");
                 }
 
-                if self.context.me > self.peer {
+                if self.context.me > self.peer && listed.contains(&endpoint) {
+                    self.ground = Ground::Address;
                     return Some(connection);
+                }
+                if self.context.me > self.peer {
+                    return self.check_claimed(connection, &endpoint);
                 }
                 if connection.0.tls().is_some() {
                     tokio::task::spawn_local(linger(
@@ -295,6 +321,25 @@ impl ElectionLink {
                 None
             }
         }
+    }
+
+    /// Returns a connection to an address that a caller has named, if the server there is admitted
+    /// at once. Otherwise that server becomes a visitor, and the peer itself was not reached.
+    fn check_claimed(&mut self, connection: Connection, at: &Endpoint) -> Option<Connection> {
+        let (transport, received) = connection;
+        let LinkContext { directory, gate, visitors, .. } = &*self.context;
+        let caller = identify(&transport, self.peer, vec![at.to_string()], directory).ok()?;
+        let visitor = Visitor { server: self.peer, caller, transport, received };
+
+        if let Some(ground) = gate.admit_at_once(visitor.claim(None)) {
+            self.ground = ground;
+            return Some((visitor.transport, visitor.received));
+        }
+
+        // If the queue is full, the server asks for another callback.
+        let _ = visitors.try_send(visitor);
+        self.submit(Input::Unreachable(self.peer));
+        None
     }
 
     fn submit(&self, input: Input<node::Entry>) {
@@ -405,7 +450,10 @@ impl ElectionLink {
     /// Returns a call that replaces the current connection at once. Any other is refused, or is held
     /// while that connection is probed.
     fn contest(&mut self, call: Call, current: &Transport) -> io::Result<Option<Call>> {
-        if self.caller.as_ref().is_none_or(|it| it.contest(&call.caller) == Contest::Replace) {
+        // A stranger may have posed as a legacy member that has been upgraded since.
+        let is_better_proven = self.ground == Ground::Legacy && call.ground.is_proof();
+        let wins = |caller: &Caller| caller.contest(&call.caller) == Contest::Replace;
+        if is_better_proven || self.caller.as_ref().is_none_or(wins) {
             return Ok(Some(call));
         }
         if self.rival.hold(call) {
@@ -441,7 +489,9 @@ impl ElectionLink {
     async fn send_vote(&mut self, transport: &Transport) -> io::Result<()> {
         let Some(message) = *self.vote.borrow_and_update() else { return Ok(()) };
         let identity = self.context.driver.links.as_ref().and_then(|it| it.identity.lock().clone());
-        let frame = frame_notification(message, &self.view.borrow().membership, identity.as_ref());
+        let pass = self.ground.is_proof().then(|| self.context.gate.pass_for(self.peer));
+        let frame =
+            frame_notification(message, &self.view.borrow().membership, identity.as_ref(), pass);
         timeout(WRITE_TIMEOUT, transport.write_all(frame)).await?
     }
 
@@ -462,6 +512,9 @@ impl ElectionLink {
                         // Only Rookeeper appends an identity to its votes.
                         links.probes.record_vote(self.peer, message.identity.is_none());
                     }
+
+                    self.context.gate.record_vote(self.peer, &message);
+                    self.context.record_leader_in(&message);
 
                     let membership = message.config.as_deref().unwrap_or_default();
                     super::invalid_membership::check_text(self.peer, membership);

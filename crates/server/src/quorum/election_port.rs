@@ -3,6 +3,8 @@
 //! Each pair of servers keeps one connection: the one opened by the server with the greater id. The
 //! other server connects only to identify itself, which requests a callback. Only the latest vote
 //! is sent, and it is resent on each new connection.
+//!
+//! A server that is not admitted at once is a [`Visitor`] first.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,14 +16,17 @@ use bytes::BytesMut;
 use node::WrongProtocol;
 use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_local;
-use wire::ElectionGreeting;
+use wire::{ElectionGreeting, Inquiry};
 
 use super::directory::Directory;
 use super::election_link::{ElectionLink, Inbound, LinkContext};
+use super::inquiry;
 use super::probe::probe_forever;
-use super::rival::{Call, identify};
-use super::setup::UNLISTED_MAX;
+use super::rival::identify;
+use super::setup::{UNLISTED_MAX, too_many_unlisted};
+use super::visitor::Visitor;
 use crate::net::dialer::{Endpoint, is_wildcard};
+use crate::net::listener::ConnectionTasks;
 use crate::net::transport::Transport;
 use crate::runtime::{Stage, closing};
 
@@ -34,16 +39,17 @@ const CLAIMED_MAX: usize = 8;
 /// Accepts election connections, and keeps a task for each peer.
 pub(super) struct ElectionPort {
     pub(super) context: Rc<LinkContext>,
-    /// True if servers that no `server.N` line names are refused.
-    pub(super) is_strict: bool,
     pub(super) stage: watch::Receiver<Stage>,
     /// The task of each peer.
     pub(super) peers: RefCell<BTreeMap<ServerId, mpsc::Sender<Inbound>>>,
 }
 
 impl ElectionPort {
-    /// Starts a task for each member, now and after each change of the membership.
-    pub(super) fn start(self: &Rc<Self>) {
+    /// Starts a task for each member, now and after each change of the membership, and for each
+    /// visitor.
+    pub(super) fn start(self: &Rc<Self>, visitors: mpsc::Receiver<Visitor>) {
+        spawn_local(self.clone().host_visitors(visitors));
+
         let port = self.clone();
         let mut view = self.context.directory.view.clone();
         view.mark_unchanged();
@@ -55,12 +61,31 @@ impl ElectionPort {
         });
     }
 
+    async fn host_visitors(self: Rc<Self>, mut visitors: mpsc::Receiver<Visitor>) {
+        let mut tasks = ConnectionTasks::default();
+        while let Some(visitor) = visitors.recv().await {
+            let source = visitor.caller.source;
+            tasks.add(source, spawn_local(self.clone().host(visitor)).abort_handle());
+        }
+    }
+
+    /// An error only ends the connection. A refusal is reported as a finding.
+    async fn host(self: Rc<Self>, visitor: Visitor) -> io::Result<()> {
+        let server = visitor.server;
+        let mut stage = self.stage.clone();
+        tokio::select! {
+            call = visitor.serve(&self.context) => self.deliver(server, Inbound::Established(call?)),
+            () = closing(&mut stage) => Ok(()),
+        }
+    }
+
     /// The task of a server that has left ends by itself.
     fn update_members(self: &Rc<Self>) {
-        let LinkContext { directory, auth, me, .. } = &*self.context;
+        let LinkContext { directory, auth, gate, me, .. } = &*self.context;
         let view = directory.view.borrow().clone();
         directory.update_hosts();
         auth.set_members(*me, &view);
+        gate.set_members(&view);
         for (peer, _) in view.members() {
             if peer != *me && !self.peers.borrow().contains_key(&peer) {
                 self.start_peer(peer);
@@ -95,9 +120,9 @@ impl ElectionPort {
     }
 
     /// Reads the greeting of an inbound connection, and passes the connection to the task of the
-    /// peer that opened it.
+    /// peer that opened it, or of a visitor.
     pub(super) async fn admit(self: Rc<Self>, transport: Transport) -> io::Result<()> {
-        let LinkContext { directory, auth, me, driver, .. } = &*self.context;
+        let LinkContext { directory, auth, gate, visitors, me, driver, .. } = &*self.context;
         let (greeting, mut rest) = read_greeting(&transport).await.inspect_err(|error| {
             // A whole handshake without a greeting is another member's probe.
             let is_probe =
@@ -107,33 +132,43 @@ impl ElectionPort {
         auth.accept_after_greeting(&transport, &mut rest).await?;
 
         let initiator = greeting.server;
+        if Inquiry::is_asker(initiator) {
+            return inquiry::answer(transport, gate.fingerprint()).await;
+        }
         if initiator == *me {
             let reason = format!("its myid is {}, like this server's", initiator.0);
             return Err(io::Error::other(reason));
         }
 
-        let is_running = self.peers.borrow().contains_key(&initiator);
-        // An unlisted server gets a task too, so that it finds the leader and follows without a vote.
-        if !directory.is_listed(initiator) {
-            let unlisted =
-                self.peers.borrow().keys().filter(|id| !directory.is_listed(**id)).count();
-            if self.is_strict || (!is_running && unlisted >= UNLISTED_MAX) {
-                let reason = format!("there is no line server.{} here", initiator.0);
-                return Err(io::Error::other(reason));
-            }
-        }
-
-        if !is_running {
-            self.start_peer(initiator);
-        }
-
         let caller = identify(&transport, initiator, greeting.addresses.clone(), directory)?;
-        let call = if initiator > *me {
-            Inbound::Established(Call { caller, transport, received: rest })
-        } else {
-            Inbound::CallbackRequest(caller, claimed_endpoints(&greeting, directory))
-        };
-        if let Some(task) = self.peers.borrow().get(&initiator) {
+        if initiator < *me {
+            let claimed = claimed_endpoints(&greeting, directory);
+            return self.deliver(initiator, Inbound::CallbackRequest(caller, claimed));
+        }
+
+        let visitor = Visitor { server: initiator, caller, transport, received: rest };
+        if let Some(ground) = gate.admit_at_once(visitor.claim(None)) {
+            return self.deliver(initiator, Inbound::Established(visitor.into_call(ground)));
+        }
+
+        // If the queue is full, the server calls again.
+        let _ = visitors.try_send(visitor);
+        Ok(())
+    }
+
+    /// Passes a call to the peer's task. An unlisted server gets a task too, so that it finds the
+    /// leader.
+    fn deliver(self: &Rc<Self>, peer: ServerId, call: Inbound) -> io::Result<()> {
+        if !self.peers.borrow().contains_key(&peer) {
+            let is_unlisted = |id: &&ServerId| !self.context.directory.is_listed(**id);
+            let unlisted = self.peers.borrow().keys().filter(is_unlisted).count();
+            if is_unlisted(&&peer) && unlisted >= UNLISTED_MAX {
+                return Err(too_many_unlisted(peer));
+            }
+            self.start_peer(peer);
+        }
+
+        if let Some(task) = self.peers.borrow().get(&peer) {
             // A full queue already holds a connection from this peer.
             let _ = task.try_send(call);
         }

@@ -13,18 +13,20 @@ use bytes::BytesMut;
 use node::zab::{IdentityReport, Notification, State, Vote};
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, LocalSet, spawn_local};
+use wire::{Inquiry, Pass};
 
 use super::auth::PeerAuth;
 use super::directory::Directory;
 use super::election_link::{dial_and_greet, frame_notification};
 use super::election_port::read_greeting;
+use super::inquiry;
 use super::setup::{Ports, open_ports};
 use crate::config::Ensemble;
 use crate::driver::membership::MembershipView;
 use crate::net::listener::accept_peers;
 use crate::net::tls::peers::PeerTls;
 use crate::net::transport::Transport;
-use crate::runtime::Stage;
+use crate::runtime::{Stage, random_secret};
 
 /// A shorter load ends well within the time that empty members give an absent one.
 const DELAY: Duration = Duration::from_millis(300);
@@ -33,6 +35,8 @@ struct Announcer {
     ensemble: Ensemble,
     directory: Directory,
     auth: PeerAuth,
+    /// It has no proof, because the secret is not loaded yet.
+    pass: Pass,
     /// The task of each member's newest connection.
     tasks: RefCell<BTreeMap<ServerId, AbortHandle>>,
 }
@@ -45,8 +49,9 @@ pub(crate) async fn announce_loading(ensemble: Option<&Ensemble>, tls: &PeerTls)
         // The start reports a port that is in use.
         if let Some(ensemble) = ensemble
             && let Ok(ports) = open_ports(ensemble).await
+            && let Ok(key) = random_secret()
         {
-            Announcer::start(ensemble, tls, ports, &stage);
+            Announcer::start(ensemble, tls, Pass::new(&key, false), ports, &stage);
         }
         std::future::pending().await
     };
@@ -54,7 +59,13 @@ pub(crate) async fn announce_loading(ensemble: Option<&Ensemble>, tls: &PeerTls)
 }
 
 impl Announcer {
-    fn start(ensemble: &Ensemble, tls: &PeerTls, ports: Ports, stage: &watch::Receiver<Stage>) {
+    fn start(
+        ensemble: &Ensemble,
+        tls: &PeerTls,
+        pass: Pass,
+        ports: Ports,
+        stage: &watch::Receiver<Stage>,
+    ) {
         let view = MembershipView::at_start(ensemble);
         let auth = PeerAuth::new(ensemble);
         auth.set_members(ensemble.me(), &view);
@@ -62,7 +73,8 @@ impl Announcer {
         let (_, views) = watch::channel(view.clone());
         let directory = Directory::new(views, ensemble.connect_timeout(), tls.clone());
         let tasks = RefCell::default();
-        let announcer = Rc::new(Announcer { ensemble: ensemble.clone(), directory, auth, tasks });
+        let announcer =
+            Rc::new(Announcer { ensemble: ensemble.clone(), directory, auth, pass, tasks });
 
         view.members().for_each(|(peer, _)| announcer.serve(peer, None));
         for (_, listener) in ports.election {
@@ -75,6 +87,10 @@ impl Announcer {
     async fn admit(self: Rc<Self>, transport: Transport) -> io::Result<()> {
         let (greeting, mut rest) = read_greeting(&transport).await?;
         self.auth.accept_after_greeting(&transport, &mut rest).await?;
+        if Inquiry::is_asker(greeting.server) {
+            return inquiry::answer(transport, self.pass.fingerprint()).await;
+        }
+
         // A server with a lower id only asks to be called.
         self.serve(greeting.server, (greeting.server > self.ensemble.me()).then_some(transport));
         Ok(())
@@ -97,10 +113,12 @@ impl Announcer {
         let me = ensemble.me();
         let endpoints = directory.endpoints(peer, |it| it.election_port);
         let is_kept = inbound.is_some() || me > peer;
+        // A caller may be a stranger. A member that has called needs no pass.
+        let pass = inbound.is_none().then_some(self.pass);
         let transport = match inbound {
             Some(transport) => transport,
             None => {
-                dial_and_greet(directory, auth, me, ensemble.multi_address, &endpoints).await?.0
+                dial_and_greet(directory, auth, me, ensemble.multi_address, &endpoints).await?.0.0
             }
         };
 
@@ -108,7 +126,7 @@ impl Announcer {
             let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::NONE, leader: me };
             let abstention = Notification { state: State::Looking, vote, round: 0 };
             let report = IdentityReport { is_loading: true, ..IdentityReport::default() };
-            let frame = frame_notification(abstention, &ensemble.membership, Some(&report));
+            let frame = frame_notification(abstention, &ensemble.membership, Some(&report), pass);
             transport.write_all(frame).await?;
         }
 

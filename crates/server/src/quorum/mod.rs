@@ -1,10 +1,12 @@
 //! The I/O that only an ensemble member needs: the election, quorum and observer master ports,
-//! learner synchronization, and the oracle file.
+//! admission, learner synchronization, and the oracle file.
 
 mod auth;
 mod directory;
 mod election_link;
 mod election_port;
+mod gate;
+mod inquiry;
 mod invalid_membership;
 mod keepalive;
 mod loading;
@@ -18,6 +20,7 @@ mod shared_port;
 mod snapshot;
 mod sync;
 mod tickets;
+mod visitor;
 
 pub(crate) use loading::announce_loading;
 pub use setup::has_quorum_without_me;

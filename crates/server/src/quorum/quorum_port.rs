@@ -4,6 +4,7 @@
 //! the `SnapshotReceiver`. A learner stops reading from its leader while its log queue is full.
 
 use std::io;
+use std::mem;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,16 +12,19 @@ use std::time::{Duration, Instant};
 
 use base::ServerId;
 use bytes::{Buf, Bytes, BytesMut};
-use engine::{Attempt, LiveSnapshot};
+use engine::{Attempt, LiveSnapshot, explain_refusal};
 use node::zab::{Input, Packet};
 use node::{ForwardedRequest, PeerInput, PeerMessage, WrongProtocol};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
-use wire::{DecodeError, LearnerInfo, Limits, PacketKind, Packets, QuorumPacket};
+use wire::{
+    DecodeError, LearnerInfo, Limits, PacketKind, Packets, Pass, PeerRefusal, QuorumPacket,
+};
 
 use super::auth::{PeerAuth, reject_unexpected_sasl};
 use super::directory::{Directory, describe};
-use super::setup::UNLISTED_MAX;
+use super::gate::{Claim, Gate};
+use super::setup::{UNLISTED_MAX, too_many_unlisted};
 use super::snapshot::{REPORT_INTERVAL, SnapshotReceiver};
 use super::sync::SyncSource;
 use crate::driver::Driver;
@@ -81,8 +85,7 @@ impl PeerRole {
 pub(crate) struct QuorumContext {
     pub(crate) driver: Arc<Driver>,
     pub(crate) me: ServerId,
-    /// True if servers that no `server.N` line names are refused.
-    pub(super) is_strict: bool,
+    pub(super) gate: Rc<Gate>,
     pub(super) directory: Rc<Directory>,
     pub(super) auth: Rc<PeerAuth>,
     /// The number of links to a leader that are still being read.
@@ -101,7 +104,7 @@ impl QuorumContext {
         let view = self.directory.view.borrow().clone();
         let is_unlisted = |server| server != peer && !view.is_listed(server);
         let has_room = |links: &PeerLinks| links.count(is_unlisted) < UNLISTED_MAX;
-        !self.is_strict && self.driver.links.as_ref().is_some_and(has_room)
+        self.driver.links.as_ref().is_some_and(has_room)
     }
 
     /// A learner may read the commit that names this server as the successor before this server
@@ -153,16 +156,51 @@ impl QuorumContext {
         }
     }
 
-    /// Validates the id that a connecting learner claims.
-    fn check_learner(&self, peer: ServerId) -> Result<(), String> {
-        let id = peer.0;
-        if peer == self.me {
-            Err(format!("its myid is {id}, like this server's"))
-        } else if !self.directory.is_listed(peer) && !self.has_room_for_unlisted(peer) {
-            Err(format!("there is no line server.{id} here"))
-        } else {
-            Ok(())
+    /// Checks that a connecting learner is the server that it claims to be, and may have the data.
+    /// Only then does its link replace another, and the core learn of its epoch (C-243).
+    async fn check_learner(
+        &self,
+        server: ServerId,
+        pass: Option<Pass>,
+        info: &PeerMessage,
+        transport: &Transport,
+    ) -> io::Result<()> {
+        if server == self.me {
+            return Err(io::Error::other(format!("its myid is {}, like this server's", server.0)));
         }
+
+        let source = transport.socket().peer_addr()?.ip().to_canonical();
+        let wants_secret =
+            matches!(info, PeerMessage::Zab(Packet::LearnerInfo(it)) if it.knows_secret());
+        let claim = Claim { server, source, pass, wants_data: true, wants_secret };
+        if let Err(refusal) = self.gate.admit(claim).await {
+            // A legacy server would not know the packet.
+            if pass.is_some() {
+                let mut packet = Vec::new();
+                refusal.write(&mut packet);
+                transport.write_all(packet).await?;
+            }
+            return Err(io::Error::other(explain_refusal(server, refusal)));
+        }
+
+        if !self.directory.is_listed(server) && !self.has_room_for_unlisted(server) {
+            return Err(too_many_unlisted(server));
+        }
+        Ok(())
+    }
+
+    /// Records what the first packet of a leader or an observer master shows. Returns false if it
+    /// refuses this server.
+    fn record_admission(&self, leader: ServerId, packet: &QuorumPacket<'_>) -> bool {
+        let Some(links) = &self.driver.links else { return false };
+        let Some(refusal) = PeerRefusal::of_packet(packet) else {
+            links.admission.record_own_admission();
+            return true;
+        };
+
+        links.admission.record_own_refusal(leader, refusal);
+        self.driver.submit([PeerInput::Zab(Input::DataClaimed(leader)).into()]);
+        false
     }
 }
 
@@ -223,9 +261,9 @@ async fn read_handshake(
                 quorum.wait_for_hand_over().await;
             }
             quorum.check_port(learner, !is_follower, role).map_err(io::Error::other)?;
-            quorum.check_learner(learner).map_err(io::Error::other)?;
-
             let message = PeerMessage::decode_from_learner(&packet).map_err(io::Error::other)?;
+            quorum.check_learner(learner, Pass::of_packet(&packet), &message, &transport).await?;
+
             let link = Link::new(learner, transport);
             if packet.announces_extensions() {
                 link.enable_extensions();
@@ -286,11 +324,16 @@ async fn read(
 ) -> io::Result<()> {
     let mut spent = Duration::ZERO;
     let mut inputs = Vec::new();
+    let mut awaits_admission = role == PeerRole::Leader;
     loop {
         let started = Instant::now();
         let mut packets = Packets::new(&received, quorum.limits);
         let mut is_snapshot_next = false;
         while !is_snapshot_next && let Some(packet) = packets.next_packet().map_err(decode_error)? {
+            if mem::take(&mut awaits_admission) && !quorum.record_admission(link.peer, &packet) {
+                return Ok(());
+            }
+
             let message = role.message(&packet, inputs.last()).map_err(io::Error::other)?;
             super::invalid_membership::check_packet(link.peer, &packet, &message);
             if packet.announces_extensions() {
@@ -464,6 +507,7 @@ async fn learn(
 ) {
     let driver = &quorum.driver;
     let link = Link::new(from, transport);
+    link.set_pass(quorum.gate.pass_for(from));
     if driver.links.as_ref().is_some_and(|it| it.on_connected(&link, attempt, &driver.inbox)) {
         driver.drive();
         quorum.leader_links.send_modify(|count| *count += 1);

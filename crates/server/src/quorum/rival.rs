@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base::ServerId;
 use bytes::BytesMut;
-use engine::Caller;
+use engine::{Caller, Ground};
 use tokio::time::{Instant, sleep_until};
 
 use super::directory::Directory;
@@ -56,12 +56,14 @@ pub(super) fn identify(
     })
 }
 
-/// An inbound connection that may be kept.
+/// A connection with an admitted server, which may be kept.
 pub(super) struct Call {
     pub(super) caller: Caller,
     pub(super) transport: Transport,
     /// The bytes received after the handshake.
     pub(super) received: BytesMut,
+    /// Why the caller is admitted.
+    pub(super) ground: Ground,
 }
 
 /// The second server that calls under one member's id, if there is one.

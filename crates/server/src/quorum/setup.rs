@@ -7,18 +7,20 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::ServerId;
 use engine::Shared;
-use node::QuorumSettings;
 use node::zab::{ElectionTimeouts, MemberAddress, PeerAddress, Quorum, ReconfigRules, Timing};
+use node::{QuorumSettings, ServerMode};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, spawn_local};
-use wire::Limits;
+use wire::{Limits, Secret};
 
 use super::auth::PeerAuth;
 use super::directory::Directory;
 use super::election_link::LinkContext;
 use super::election_port::ElectionPort;
+use super::gate::Gate;
 use super::master_port::MasterPort;
 use super::quorum_port::{PeerRole, QuorumContext, admit_learner, run_jobs};
 use super::shared_port::find_shared_addresses;
@@ -45,6 +47,16 @@ pub(crate) const PEER_BACKLOG: u32 = 1024;
 
 /// How many servers that no `server.N` line names may be connected to each port.
 pub(super) const UNLISTED_MAX: usize = 16;
+
+/// Capacity of the queue of visitors that have no task yet.
+const VISITOR_QUEUE_MAX: usize = 64;
+
+/// The refusal of a server beyond [`UNLISTED_MAX`].
+pub(super) fn too_many_unlisted(ServerId(id): ServerId) -> io::Error {
+    io::Error::other(format!(
+        "there is no line server.{id} here, and {UNLISTED_MAX} such servers are connected"
+    ))
+}
 
 /// The listeners for other members.
 pub(crate) struct Ports {
@@ -146,6 +158,8 @@ pub(crate) struct QuorumTasks {
     ports: Ports,
     view: watch::Receiver<MembershipView>,
     jobs: mpsc::Receiver<BackgroundJob>,
+    /// Random for this process.
+    process_key: Secret,
 }
 
 impl QuorumTasks {
@@ -155,11 +169,12 @@ impl QuorumTasks {
         tick_ms: i64,
         ports: Ports,
         shared: Arc<Shared>,
+        process_key: Secret,
     ) -> (PeerLinks, QuorumTasks) {
         let (views, view) = watch::channel(MembershipView::at_start(ensemble));
         let (sender, jobs) = JobQueue::new(shared);
         let links = PeerLinks::new(ensemble.me(), views, sender);
-        (links, QuorumTasks { ensemble: ensemble.clone(), tick_ms, ports, view, jobs })
+        (links, QuorumTasks { ensemble: ensemble.clone(), tick_ms, ports, view, jobs, process_key })
     }
 
     /// Spawns the tasks on the current thread's `LocalSet`. The caller serves the ports.
@@ -170,7 +185,7 @@ impl QuorumTasks {
         limits: Limits,
         stage: watch::Receiver<Stage>,
     ) -> (PeerAcceptors, Ports) {
-        let QuorumTasks { ensemble, tick_ms, ports, view, jobs } = self;
+        let QuorumTasks { ensemble, tick_ms, ports, view, jobs, process_key } = self;
         if let Some(timeout_ms) = ensemble.failover_timeout_ms {
             let sync_limit_ms = tick_ms * i64::from(ensemble.sync_limit);
             keepalive::spawn(&driver, Duration::from_millis(timeout_ms.into()), sync_limit_ms);
@@ -178,8 +193,15 @@ impl QuorumTasks {
 
         let directory = Rc::new(Directory::new(view, ensemble.connect_timeout(), tls));
         let auth = Rc::new(PeerAuth::new(&ensemble));
+        let gate =
+            Gate::new(&ensemble, driver.clone(), directory.clone(), auth.clone(), process_key);
+        let gate = Rc::new(gate);
+        spawn_local(admit_self_as_leader(driver.clone()));
 
+        let (visitors, arrivals) = mpsc::channel(VISITOR_QUEUE_MAX);
         let context = Rc::new(LinkContext {
+            gate: gate.clone(),
+            visitors,
             auth: auth.clone(),
             driver: driver.clone(),
             directory: directory.clone(),
@@ -187,15 +209,14 @@ impl QuorumTasks {
             is_dynamic: ensemble.files.is_some(),
             multi_address: ensemble.multi_address,
         });
-        let is_strict = ensemble.strict_membership;
         let peers = RefCell::default();
-        let election = Rc::new(ElectionPort { context, is_strict, stage, peers });
-        election.start();
+        let election = Rc::new(ElectionPort { context, stage, peers });
+        election.start(arrivals);
 
         let quorum = Rc::new(QuorumContext {
             driver,
             me: ensemble.me(),
-            is_strict,
+            gate,
             directory,
             auth,
             leader_links: watch::Sender::new(0),
@@ -224,6 +245,16 @@ impl QuorumTasks {
         }
 
         (PeerAcceptors { election, quorum, listens_everywhere }, ports)
+    }
+}
+
+/// Counts this process as admitted once it leads.
+async fn admit_self_as_leader(driver: Arc<Driver>) {
+    let mut mode = driver.mode.subscribe();
+    let has_led = mode.wait_for(|mode| *mode == ServerMode::Leading).await.is_ok();
+
+    if let Some(links) = driver.links.as_ref().filter(|_| has_led) {
+        links.admission.record_own_admission();
     }
 }
 

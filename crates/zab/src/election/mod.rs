@@ -279,14 +279,19 @@ impl Election {
         self.receive_while_looking(search, from, notification, ctx);
     }
 
+    /// This server's vote, or its result. `None` before the first election.
+    pub fn notification(&self) -> Option<Notification> {
+        match &self.stage {
+            Stage::Looking(search) => Some(self.looking(search.vote)),
+            Stage::Found(found) => Some(found.notification),
+            Stage::Idle => None,
+        }
+    }
+
     /// Tells a server that suspects its leader what this server does.
     pub fn answer_pre_vote(&mut self, from: ServerId) {
-        let answer = match &self.stage {
-            Stage::Looking(search) => self.looking(search.vote),
-            Stage::Found(found) => found.notification,
-            Stage::Idle => return,
-        };
-        self.effects.push_back(Effect::Notify(from, answer));
+        let answer = self.notification().map(|answer| Effect::Notify(from, answer));
+        self.effects.extend(answer);
     }
 
     /// Tells the voters whom this server follows, and whether it suspects that leader.

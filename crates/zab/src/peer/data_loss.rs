@@ -84,12 +84,21 @@ impl<P: Clone> Peer<P> {
         }
     }
 
-    /// A reachable voter that has or has had data.
+    /// Keeps an empty server from founding an ensemble without this voter. The claim outlasts the
+    /// voter's restart, during which the servers that it has refused may be a quorum.
+    pub(super) fn handle_data_claimed(&mut self, now_ms: i64, server: ServerId) {
+        if self.config.is_voter(server) && self.claimed_data.insert(server) {
+            self.update_least_history(now_ms);
+        }
+    }
+
+    /// A reachable voter that has or has had data, or an absent one that is claimed to have some.
     pub(super) fn find_voter_with_data(&self) -> Option<ServerId> {
-        self.config.voters().find(|voter| {
-            self.last_report(*voter).flatten().is_some_and(|report| {
+        self.config.voters().find(|voter| match self.last_report(*voter) {
+            Some(report) => report.is_some_and(|report| {
                 report.has_data || report.evidence.is_some_and(|it| it.durable > Zxid::ZERO)
-            })
+            }),
+            None => self.claimed_data.contains(voter),
         })
     }
 

@@ -23,7 +23,7 @@ mod role;
 mod stall;
 mod transitions;
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use base::{Epoch, ServerId, Zxid};
 
@@ -80,6 +80,8 @@ pub struct Peer<P> {
     identity: Option<IdentityState>,
     /// What the files show, while the history is lost.
     evidence: Option<Evidence>,
+    /// The voters for which [`Input::DataClaimed`] has arrived.
+    claimed_data: BTreeSet<ServerId>,
     has_standalone_writes: bool,
     is_shutting_down: bool,
     /// True once this server has been found [ahead](LeaderLostReason::Ahead) of a confirmed leader.
@@ -125,6 +127,7 @@ impl<P: Clone> Peer<P> {
             identity: identity
                 .map(|(stored, spare)| IdentityState::new(stored, spare, epochs.current())),
             evidence: initial.evidence,
+            claimed_data: BTreeSet::new(),
             has_standalone_writes: initial.has_standalone_writes,
             is_shutting_down: false,
             is_quarantined,
@@ -164,6 +167,12 @@ impl<P: Clone> Peer<P> {
     #[must_use]
     pub fn is_restoring(&self) -> bool {
         self.restore.is_some()
+    }
+
+    /// What this server tells one that is looking for a leader.
+    #[must_use]
+    pub fn notification(&self) -> Option<Notification> {
+        self.election.notification()
     }
 
     /// This server's history.
@@ -416,6 +425,7 @@ impl<P: Clone> Peer<P> {
             Input::ReconfigProposed(from, next) => {
                 self.handle_reconfig_proposed(now_ms, from, next)
             }
+            Input::DataClaimed(server) => self.handle_data_claimed(now_ms, server),
             Input::Unreachable(server) => self.handle_unreachable(now_ms, server),
             Input::Connected(leader) => self.handle_connected(now_ms, leader),
             Input::Received(from, packet) => self.handle_packet(now_ms, from, packet),

@@ -194,6 +194,21 @@ fn an_empty_voter_waits_for_one_that_is_loading() {
     });
 }
 
+/// C-243
+#[test]
+fn empty_voters_found_no_ensemble_without_a_voter_that_is_claimed_to_have_data() {
+    in_any_order(|run| {
+        run.start_as(&[1, 2], true);
+        (1..=2).for_each(|id| run.cluster.handle(ServerId(id), Input::DataClaimed(ServerId(3))));
+        run.pass_ms(3 * TIMING.init_ms);
+        assert!(run.cluster.leaders.is_empty(), "an empty member leads");
+
+        // The voter's own report overrides the claim.
+        run.start_as(&[3], true);
+        run.await_common_id();
+    });
+}
+
 #[test]
 fn existing_data_gets_an_id_once_every_member_knows_ids() {
     in_any_order(|run| {

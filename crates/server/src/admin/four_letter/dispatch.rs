@@ -78,6 +78,10 @@ pub(crate) fn answer_word(
 ) -> String {
     let bytes_max = headroom::answer_bytes_max();
     match (word, status.mode()) {
+        // `ruoklive` asks only whether the process responds (C-244).
+        (Word::Ruok, _) if !after.starts_with(b"live") && status.driver.awaits_admission() => {
+            NOT_SERVING.into()
+        }
         (Word::Ruok, _) => IMOK.into(),
         (Word::Isro, mode) => isro(mode).into(),
         (Word::Gtmk, _) => status.trace_mask.load(Ordering::Relaxed).to_string(),
