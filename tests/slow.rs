@@ -165,6 +165,7 @@ mod library {
 
 mod security {
     mod audit;
+    mod loopback;
     mod newest_release;
     mod observer_master;
     mod operators;

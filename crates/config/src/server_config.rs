@@ -74,6 +74,16 @@ impl ServerConfig {
         config
     }
 
+    /// Narrows the client ports and the JMX exporter's port to `ips`, unless they have an address
+    /// of their own. The exporter has one socket, so it prefers one beyond loopback.
+    pub fn confine_to(&mut self, ips: Vec<IpAddr>) {
+        if let Some(exporter) = self.http.jmx_exporter.as_mut().filter(|it| it.host.is_none()) {
+            let ip = ips.iter().find(|ip| !ip.is_loopback()).or(ips.first());
+            exporter.host = ip.map(IpAddr::to_string);
+        }
+        self.listen.confined_to = ips;
+    }
+
     /// The TCP ports on which the server listens, in one role or another.
     #[must_use]
     pub fn ports(&self) -> BTreeSet<u16> {

@@ -9,7 +9,7 @@ mod supervisor;
 use std::ffi::OsString;
 use std::fs;
 use std::io::{self, IsTerminal, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::mpsc::{self, SyncSender};
@@ -22,6 +22,8 @@ use tree::DigestScheme;
 use config_file::ConfigFile;
 use control::Control;
 use member::Member;
+
+use crate::listen;
 
 /// ZooKeeper's usual ports.
 const CLIENT_PORT: u16 = 2181;
@@ -59,6 +61,10 @@ pub(crate) struct Arguments {
     #[arg(long, default_value_t = CLIENT_PORT, value_parser = clap::value_parser!(u16).range(1..=60000))]
     port: u16,
 
+    /// Serve clients on this address besides loopback. 0.0.0.0 stands for all.
+    #[arg(long, value_name = "IP", value_parser = listen::parse)]
+    listen: Option<IpAddr>,
+
     /// Directory for configuration and data. Existing data is reused.
     #[arg(long, value_name = "DIR", default_value = "rookeeper-ensemble")]
     dir: PathBuf,
@@ -68,7 +74,24 @@ pub(crate) struct Arguments {
     java: Option<PathBuf>,
 }
 
+impl Arguments {
+    fn listen_ip(&self) -> IpAddr {
+        self.listen.unwrap_or(listen::LOOPBACK)
+    }
+
+    fn is_java(&self, id: u16) -> bool {
+        self.java.is_some() && id == self.servers
+    }
+}
+
 pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
+    let ip = arguments.listen_ip();
+    if arguments.java.is_some() && ip != listen::LOOPBACK && !ip.is_unspecified() {
+        return Err(CommandError::usage(
+            "a Java server listens on one address or on all; with --java, write --listen 0.0.0.0",
+        ));
+    }
+
     start_and_supervise(arguments).map_err(CommandError::new)?;
     Ok(ExitCode::SUCCESS)
 }
@@ -101,7 +124,7 @@ fn start_and_supervise(arguments: &Arguments) -> io::Result<()> {
         let config = configure(arguments, id, &lines).map_err(in_dir)?;
         let command = match arguments.java.as_deref().filter(|_| id == arguments.servers) {
             Some(home) => java(home, &config.path),
-            None => vec![binary.clone().into(), "server".into(), config.path.clone().into()],
+            None => rookeeper(&binary, arguments.listen_ip(), &config.path),
         };
         members.push(Member::new(id, &binary, &command, config));
     }
@@ -119,6 +142,9 @@ fn start_and_supervise(arguments: &Arguments) -> io::Result<()> {
         (1..).zip(&addresses).map(|(id, address)| history_files(arguments, id, address)).collect(),
         arguments.java.is_some(),
     );
+    if let Some(text) = listen::describe(&listen::addresses(arguments.listen_ip())) {
+        outln!("{text}");
+    }
     outln!("{}", control::USAGE);
 
     let (on_quorum, quorum) = mpsc::sync_channel(1);
@@ -178,11 +204,16 @@ fn is_serving(server: &str) -> io::Result<bool> {
 /// Fails if a port of this server is taken, before any file is written.
 fn check_ports(arguments: &Arguments, id: u16) -> io::Result<()> {
     let client = arguments.port + id - 1;
-    for (role, ip, port) in [
-        ("client", Ipv4Addr::UNSPECIFIED, client),
-        ("quorum", Ipv4Addr::LOCALHOST, client + QUORUM_PORT_OFFSET),
-        ("election", Ipv4Addr::LOCALHOST, client + ELECTION_PORT_OFFSET),
-    ] {
+    let mut client_ips = listen::addresses(arguments.listen_ip());
+    if client_ips.is_empty() {
+        client_ips.push(Ipv4Addr::UNSPECIFIED.into());
+    }
+
+    let peers = [
+        ("quorum", listen::LOOPBACK, client + QUORUM_PORT_OFFSET),
+        ("election", listen::LOOPBACK, client + ELECTION_PORT_OFFSET),
+    ];
+    for (role, ip, port) in client_ips.into_iter().map(|ip| ("client", ip, client)).chain(peers) {
         TcpListener::bind((ip, port)).map_err(|error| {
             io::Error::other(format!(
                 "cannot use port {port} as the {role} port of server {id}: {error}; \
@@ -198,7 +229,10 @@ fn server_line(arguments: &Arguments, id: u16) -> String {
     let quorum = first + QUORUM_PORT_OFFSET;
     let election = first + ELECTION_PORT_OFFSET;
     let role = if id > arguments.servers { ":observer" } else { "" };
-    format!("server.{id}=127.0.0.1:{quorum}:{election}{role};{first}\n")
+    // Only its line can confine a Java server.
+    let is_confined = arguments.is_java(id) && !arguments.listen_ip().is_unspecified();
+    let host = if is_confined { "127.0.0.1:" } else { "" };
+    format!("server.{id}=127.0.0.1:{quorum}:{election}{role};{host}{first}\n")
 }
 
 /// Writes the server's `zoo.cfg` and `myid`.
@@ -234,9 +268,8 @@ fn history_files(arguments: &Arguments, id: u16, address: &str) -> inspect::hist
 /// The admin ports that the members will get. The console sends passwords there, so a port that
 /// another program has is left out.
 fn admin_addresses(arguments: &Arguments) -> Vec<SocketAddr> {
-    let is_java = |id| arguments.java.is_some() && id == arguments.servers;
     let ids = (1..=arguments.servers + arguments.observers)
-        .filter(|id| arguments.port == CLIENT_PORT && !is_java(*id));
+        .filter(|id| arguments.port == CLIENT_PORT && !arguments.is_java(*id));
     let if_free =
         |id| TcpListener::bind((Ipv4Addr::LOCALHOST, ADMIN_PORT + id - 1)).ok()?.local_addr().ok();
     ids.filter_map(if_free).collect()
@@ -244,7 +277,7 @@ fn admin_addresses(arguments: &Arguments) -> Vec<SocketAddr> {
 
 /// Each server logs the address of its admin server.
 fn admin_lines(arguments: &Arguments, id: u16) -> String {
-    if arguments.java.is_some() && id == arguments.servers {
+    if arguments.is_java(id) {
         return "admin.enableServer=false\n".into();
     }
     // With other client ports, the usual admin ports may belong to another ensemble.
@@ -253,6 +286,13 @@ fn admin_lines(arguments: &Arguments, id: u16) -> String {
         "admin.enableServer=true\nadmin.serverAddress=127.0.0.1\nadmin.serverPort={port}\n\
          rookeeper.adminCheckHost=true\n"
     )
+}
+
+/// A line cannot name several addresses for its client port, so the option does. It also holds for
+/// a line without an address that `rookeeper cluster add` brings later.
+fn rookeeper(binary: &Path, listen_ip: IpAddr, config: &Path) -> Vec<OsString> {
+    let listen = format!("--ensemble-listen={listen_ip}");
+    vec![binary.into(), "server".into(), listen.into(), config.into()]
 }
 
 fn java(home: &Path, config: &Path) -> Vec<OsString> {

@@ -2,7 +2,7 @@
 //!
 //! - `serve`, `logging/`, `allocator`, `build_profile`: `rookeeper server` and its process.
 //! - `doctor/`, `recover/`: run the server's code on files, without serving.
-//! - `ensemble/`: supervises several local servers.
+//! - `ensemble/`: supervises several local servers. It shares `listen` with `serve`.
 //! - `web_console/`, `bench/`: start the console and the benchmark.
 //! - `help`, `reference/`, `secrets`: need the definition of the whole command line.
 
@@ -15,6 +15,7 @@ mod ensemble;
 mod help;
 #[cfg(not(target_os = "linux"))]
 mod linux_only;
+mod listen;
 mod logging;
 mod owner;
 mod recover;
@@ -50,16 +51,17 @@ struct Arguments {
 enum Command {
     /// Run a server.
     ///
-    /// Without arguments it serves on port 2181 and keeps its data in ./rookeeper-data. Such a
-    /// server, also with --port, has TTL znodes, and answers ruok, isro, mntr and conf to clients on
-    /// this machine. With operands, it has the defaults of Apache ZooKeeper.
+    /// Without arguments it serves on port 2181 of loopback, and keeps its data in
+    /// ./rookeeper-data. Such a server, also with --port or --listen, has TTL znodes, and answers
+    /// ruok, isro, mntr and conf to clients on this machine. With operands, it has the defaults of
+    /// Apache ZooKeeper.
     Server(serve::Arguments),
 
     /// Run an ensemble on this machine, for experiments.
     ///
-    /// By default, starts three servers with client ports 2181 to 2183. Kill one to see a failover.
-    /// Clients on this machine may change the members with `rookeeper cluster`. Each run starts
-    /// with the members that its options name.
+    /// By default, starts three servers with client ports 2181 to 2183 of loopback. Kill one to see
+    /// a failover. Clients on this machine may change the members with `rookeeper cluster`. Each
+    /// run starts with the members that its options name.
     Ensemble(ensemble::Arguments),
 
     /// Serve the web console for any ZooKeeper ensemble.

@@ -4,6 +4,7 @@ mod source;
 mod summary;
 
 use std::io::Write;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -19,7 +20,7 @@ use server::{ExitReason, Server, ServerError, Signals};
 use self::source::{Form, Source, with_heap_warning};
 use crate::allocator::{purge, with_decay_thread};
 use crate::logging::Format;
-use crate::{logging, web_console};
+use crate::{listen, logging, web_console};
 
 /// With this word, `zkServer.sh` asks for an entry in `jps`. It has the form of a JVM's property,
 /// so that `ps ax | grep java` finds the server (C-231).
@@ -40,7 +41,7 @@ const WITHOUT_KEYS: &str =
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   rookeeper server
-  rookeeper server --port 2182
+  rookeeper server --port 2182 --listen 0.0.0.0
   rookeeper server conf/zoo.cfg
   rookeeper server --temporary
   rookeeper server -Dzookeeper.4lw.commands.whitelist=ruok,mntr 2181 /var/lib/zookeeper")]
@@ -48,6 +49,14 @@ pub(crate) struct Arguments {
     /// The client port of a server without operands [default: 2181].
     #[arg(long)]
     port: Option<String>,
+
+    /// Serve clients on this address besides loopback, without operands. 0.0.0.0 stands for all.
+    #[arg(long, value_name = "IP")]
+    listen: Option<String>,
+
+    /// The --listen of the `rookeeper ensemble` that runs this server, which has a zoo.cfg.
+    #[arg(long, hide = true, value_name = "IP")]
+    ensemble_listen: Option<IpAddr>,
 
     /// A configuration file, in place of the operand.
     #[arg(long, value_name = "ZOO.CFG")]
@@ -97,6 +106,7 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
     let is_listed_in_jps = take_switch(JPS_SWITCH);
     let file = take_config(arguments.config.as_deref(), &mut words)?;
     let port = take_option("--port", "a number", arguments.port.as_deref(), &mut words)?;
+    let listen = take_option("--listen", "an address", arguments.listen.as_deref(), &mut words)?;
 
     // The handlers come first, so that no signal leaves the folder behind.
     let mut signals = Signals::install().map_err(start_error);
@@ -111,7 +121,8 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
 
     // The configuration chooses the log's format, so it is read first.
     let temporary_dir = folder.as_ref().map(|folder| folder.path().to_owned());
-    let source = Source { words, file, port, temporary_dir };
+    let ensemble_listen = arguments.ensemble_listen;
+    let source = Source { words, file, port, listen, ensemble_listen, temporary_dir };
     let configure = move || source.read().map_err(|error| config_error(&error));
     let read = |signals: &mut Signals| signals.during_start(move |_| configure());
     let config = match signals.as_mut().map(read) {
@@ -277,6 +288,11 @@ fn start(
             "Rookeeper {version} is {}, for clients on {address}, data in {data_dir}",
             ensemble.describe_ids(),
         ),
+    }
+
+    if let Some(text) = listen::describe(&config.listen.confined_to).filter(|_| form == Form::Plain)
+    {
+        tracing::info!("{text}");
     }
 
     let console = web_console::start_in_server(config, &server);

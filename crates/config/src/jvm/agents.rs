@@ -21,8 +21,8 @@ pub struct Agent {
 /// The options of the JMX exporter's agent: `[HOST:]PORT:RULES`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JmxExporter {
-    /// The address to listen on.
-    pub host: String,
+    /// The address to listen on, if the options name one.
+    pub(crate) host: Option<String>,
     /// The port.
     pub port: u16,
     /// The rule file, which only the server and `doctor` read.
@@ -68,11 +68,17 @@ impl Agent {
 }
 
 impl JmxExporter {
+    /// The address to listen on.
+    #[must_use]
+    pub fn host(&self) -> &str {
+        self.host.as_deref().unwrap_or("0.0.0.0")
+    }
+
     fn parse(options: &str, is_version_0: bool) -> Option<JmxExporter> {
-        let at = |host: &str, rest: &str| {
+        let at = |host: Option<&str>, rest: &str| {
             let (port, rules) = rest.split_once(':').filter(|(_, rules)| !rules.is_empty())?;
             Some(JmxExporter {
-                host: host.into(),
+                host: host.map(Into::into),
                 port: port.parse().ok()?,
                 rules: rules.into(),
                 is_version_0,
@@ -82,7 +88,7 @@ impl JmxExporter {
         // An IPv6 address has brackets.
         let host_end = options.find("]:").filter(|_| options.starts_with('[')).map(|end| end + 1);
         let (host, rest) = options.split_at(host_end.or_else(|| options.find(':'))?);
-        at("0.0.0.0", options).or_else(|| at(host, &rest[1..]))
+        at(None, options).or_else(|| at(Some(host), &rest[1..]))
     }
 }
 
@@ -150,13 +156,13 @@ mod tests {
     #[test]
     fn the_options_name_a_host_a_port_and_a_file() {
         for (options, host, rules) in [
-            ("9404:/a.yml", "0.0.0.0", "/a.yml"),
-            ("10.0.0.1:9404:a=b.yml", "10.0.0.1", "a=b.yml"),
-            ("[::1]:9404:C:\\a.yml", "[::1]", "C:\\a.yml"),
+            ("9404:/a.yml", None, "/a.yml"),
+            ("10.0.0.1:9404:a=b.yml", Some("10.0.0.1"), "a=b.yml"),
+            ("[::1]:9404:C:\\a.yml", Some("[::1]"), "C:\\a.yml"),
         ] {
             let config = read("JVMFLAGS", &format!("{FLAG}={options} {FLAG}={options}"));
             let expected = JmxExporter {
-                host: host.into(),
+                host: host.map(Into::into),
                 port: 9404,
                 rules: rules.into(),
                 is_version_0: false,

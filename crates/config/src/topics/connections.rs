@@ -37,8 +37,10 @@ pub const USUAL_PORT: u16 = 2181;
 /// Where clients connect, and how their sockets are set up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listen {
-    /// `clientPortAddress`. `None` binds all IPv6 and IPv4 addresses.
+    /// `clientPortAddress`. `None` binds all IPv6 and IPv4 addresses, or `confined_to`.
     pub ip: Option<IpAddr>,
+    /// The addresses of each client port for which none is configured. Empty stands for all.
+    pub confined_to: Vec<IpAddr>,
     /// The interface of a link-local IPv6 address; 0 if none is named.
     pub scope_id: u32,
     /// `clientPort`; 0 (only by `0 <dataDir>` on the command line) lets the system choose.
@@ -68,6 +70,7 @@ impl Listen {
     pub(crate) fn read(settings: &Settings, ip: Option<IpAddr>, port: u16) -> Self {
         Self {
             ip,
+            confined_to: Vec::new(),
             scope_id: 0,
             port,
             has_plain_port: true,
@@ -76,6 +79,17 @@ impl Listen {
             tcp_keep_alive: settings.get(&TCP_KEEP_ALIVE),
             sessionless_cnxn_timeout_ms: settings.get(&SESSIONLESS_TIMEOUT),
             io_threads: settings.bounded(&SELECTOR_THREADS),
+        }
+    }
+
+    /// The addresses to bind for a client port that is configured with `ip`. `None` stands for all.
+    #[must_use]
+    pub fn ips_for(&self, ip: Option<IpAddr>) -> Vec<Option<IpAddr>> {
+        match ip {
+            None if !self.confined_to.is_empty() => {
+                self.confined_to.iter().copied().map(Some).collect()
+            }
+            _ => vec![ip],
         }
     }
 }

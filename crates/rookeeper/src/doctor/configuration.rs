@@ -73,8 +73,8 @@ fn describe_ports(config: &ServerConfig, check: &mut Check) {
     if let Some(prometheus) = &config.http.prometheus {
         check.fact(format!("Prometheus endpoint on {}:{}", prometheus.host, prometheus.port));
     }
-    if let Some(JmxExporter { host, port, .. }) = &config.http.jmx_exporter {
-        check.fact(format!("JMX exporter on {host}:{port}"));
+    if let Some(exporter) = &config.http.jmx_exporter {
+        check.fact(format!("JMX exporter on {}:{}", exporter.host(), exporter.port));
     }
 
     if config.access.has_local_operators && !platform::IS_WINDOWS {

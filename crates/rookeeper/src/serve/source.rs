@@ -1,9 +1,12 @@
 //! Where `rookeeper server` takes its configuration from.
 
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use cli::common::server_config::{read_command_line, read_config, read_default_config};
 use config::{CommandLine, ConfigError, ServerConfig};
+
+use crate::listen;
 
 /// The arguments that choose the configuration.
 pub(super) struct Source {
@@ -11,6 +14,8 @@ pub(super) struct Source {
     pub(super) words: Vec<String>,
     pub(super) file: Option<String>,
     pub(super) port: Option<String>,
+    pub(super) listen: Option<String>,
+    pub(super) ensemble_listen: Option<IpAddr>,
     pub(super) temporary_dir: Option<PathBuf>,
 }
 
@@ -36,7 +41,7 @@ impl Source {
             return Ok((ServerConfig::temporary(dir, &line)?, Form::Temporary));
         }
 
-        let config = match self.port.as_deref().map(str::parse) {
+        let mut config = match self.port.as_deref().map(str::parse) {
             Some(Ok(port)) => read_default_config(port, &line)?,
             Some(Err(_)) => return Err(usage("--port takes 0 to 65535")),
             None => read_config(&line)?,
@@ -46,7 +51,20 @@ impl Source {
             1 => Form::File,
             _ => Form::PortAndDirectory,
         };
+        if let Some(ip) = self.listen_ip(form)? {
+            config.confine_to(listen::addresses(ip));
+        }
         Ok((with_heap_warning(config, &line), form))
+    }
+
+    /// The value of `--listen` or its default. With operands there is none, as in Java.
+    fn listen_ip(&self, form: Form) -> Result<Option<IpAddr>, ConfigError> {
+        let invalid = |problem| ConfigError::Usage(format!("--listen: {problem}"));
+        match &self.listen {
+            Some(text) => listen::parse(text).map(Some).map_err(invalid),
+            None if form == Form::Plain => Ok(Some(listen::LOOPBACK)),
+            None => Ok(self.ensemble_listen),
+        }
     }
 
     /// Says what to type in place of the options that other servers have.
@@ -75,6 +93,15 @@ impl Source {
                 "--port is for a server without operands; write `rookeeper server PORT DATADIR`, \
                  or set clientPort in a zoo.cfg",
             );
+        }
+        if self.listen.is_some() && (has_operands || self.file.is_some()) {
+            return Err(
+                "--listen is for a server without operands; others listen on all addresses, unless \
+                 a zoo.cfg has clientPortAddress",
+            );
+        }
+        if self.listen.is_some() && self.temporary_dir.is_some() {
+            return Err("--temporary serves only this machine, and takes no --listen");
         }
         if self.port.is_some() && self.temporary_dir.is_some() {
             return Err("--temporary chooses a free port, and takes no --port");

@@ -70,6 +70,13 @@ pub(crate) struct ClientPort {
     pub(crate) secure: Option<Arc<SecurePort>>,
 }
 
+impl ClientPort {
+    /// True for `secureClientPort`, and false for `clientPort`, even if that serves TLS too.
+    pub(crate) fn is_secure_only(&self) -> bool {
+        self.secure.as_ref().is_some_and(|it| !it.is_unified)
+    }
+}
+
 /// Enforces `maxClientCnxns` (per address) and `maxCnxns` (total). A limit of 0 means unlimited.
 #[derive(Debug)]
 pub(crate) struct ConnectionLimiter {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use base::ServerId;
-use node::zab::MemberAddress;
+use node::zab::{ClientAddress, MemberAddress};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, spawn_local};
@@ -157,7 +157,7 @@ impl MemberPorts {
 
             let new = views.borrow_and_update().clone();
             if new != view {
-                follow_line(&mut self.clients, &view.own, &new.own);
+                follow_line(&mut self.clients, &clients.listen, &view.own, &new.own);
                 self.update_shared(links.me, &new).await;
                 view = new;
             }
@@ -208,19 +208,39 @@ impl MemberPorts {
     }
 }
 
-/// The client ports that the start has bound, with the plaintext one first.
-fn initial_bindings(listen: &Listen) -> Vec<Binding> {
-    let at = |ip: Option<IpAddr>, port| {
+/// The addresses of a client port that is configured with `ip`.
+fn client_bindings(listen: &Listen, kind: PortKind, ip: Option<IpAddr>, port: u16) -> Vec<Binding> {
+    let at = |ip: Option<IpAddr>| {
         ip.map_or(ListenAddress::everywhere(port), |ip| ListenAddress::new(&ip.to_string(), port))
     };
-    let plain = listen.has_plain_port.then(|| (PortKind::Client, at(listen.ip, listen.port)));
-    let secure = listen.secure.map(|it| (PortKind::SecureClient, at(it.ip, it.port)));
-    plain.into_iter().chain(secure).collect()
+    listen.ips_for(ip).into_iter().map(|ip| (kind, at(ip))).collect()
+}
+
+/// The client ports that the start has bound, in its order.
+fn initial_bindings(listen: &Listen) -> Vec<Binding> {
+    let plain = listen.has_plain_port.then_some((PortKind::Client, listen.ip, listen.port));
+    let secure = listen.secure.map(|it| (PortKind::SecureClient, it.ip, it.port));
+    let ports = plain.into_iter().chain(secure);
+    ports.flat_map(|(kind, ip, port)| client_bindings(listen, kind, ip, port)).collect()
+}
+
+/// The addresses of a client port in this server's line.
+fn line_bindings(listen: &Listen, kind: PortKind, client: &ClientAddress) -> Vec<Binding> {
+    let address = ListenAddress::new(&client.host, client.port);
+    if address == ListenAddress::everywhere(client.port) {
+        return client_bindings(listen, kind, None, client.port);
+    }
+    vec![(kind, address)]
 }
 
 /// Applies a change of this server's line to its client ports. A port that neither line names is
 /// from `zoo.cfg`, and stays. So do both if the new line names none (C-096).
-fn follow_line(clients: &mut Vec<Binding>, old: &MemberAddress, new: &MemberAddress) {
+fn follow_line(
+    clients: &mut Vec<Binding>,
+    listen: &Listen,
+    old: &MemberAddress,
+    new: &MemberAddress,
+) {
     if !new.has_client_port() {
         return;
     }
@@ -229,7 +249,7 @@ fn follow_line(clients: &mut Vec<Binding>, old: &MemberAddress, new: &MemberAddr
     for ((old, new), kind) in changes.zip([PortKind::Client, PortKind::SecureClient]) {
         if old.or(new).is_some() {
             clients.retain(|binding| binding.0 != kind);
-            clients.extend(new.map(|it| (kind, ListenAddress::new(&it.host, it.port))));
+            clients.extend(new.into_iter().flat_map(|it| line_bindings(listen, kind, it)));
         }
     }
 

@@ -115,7 +115,7 @@ impl HttpThreads {
         let port = Port {
             name: "JMX exporter",
             path: "/metrics".into(),
-            address: ListenAddress::new(&exporter.host, exporter.port),
+            address: ListenAddress::new(exporter.host(), exporter.port),
             idle_timeout: METRICS_IDLE_TIMEOUT,
             tls: None,
         };

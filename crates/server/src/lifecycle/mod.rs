@@ -211,7 +211,7 @@ impl Server {
 
         let no_port = || std::io::Error::other("no client port is configured");
         let address = client_ports.first().ok_or_else(no_port)?.listener.local_addr()?;
-        let secure_port = client_ports.get(usize::from(config.listen.has_plain_port));
+        let secure_port = client_ports.iter().find(|port| port.is_secure_only());
         let secure_address = secure_port.map(|it| it.listener.local_addr()).transpose()?;
 
         let is_lost = recovered.origin == Origin::Unformatted;

@@ -1,6 +1,7 @@
 //! Binds the client ports, and a member's election and quorum ports.
 
 use std::io::{Error, ErrorKind};
+use std::mem;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,8 @@ use crate::runtime::single_threaded;
 pub(super) const CLIENT_BACKLOG: u32 = 4096;
 
 /// Binds all ports, and answers probes on the plain client port until `load` has completed and the
-/// member's ports are bound. The plain port is the first of the client ports.
+/// member's ports are bound. The plain port comes first among the client ports. A port has one
+/// entry for each of its addresses; the probes are answered on the first.
 pub(super) async fn bind_ports_during<T>(
     config: &ServerConfig,
     tls: &ServerTls,
@@ -32,7 +34,8 @@ pub(super) async fn bind_ports_during<T>(
     let is_member = config.ensemble.is_some();
     let plain = bind_plain_port(config)?;
     // A member's secure port stays closed while it loads, because its clients have other servers.
-    let secure = bind_secure_port(config)?.filter(|_| !is_member);
+    let mut secure = bind_secure_port(config)?;
+    secure.retain(|_| !is_member);
 
     let mut waiting = Vec::new();
     let startup = StartupPort { whitelist: config.whitelist, is_member, is_loaded: false };
@@ -40,11 +43,11 @@ pub(super) async fn bind_ports_during<T>(
         check_peer_ports(config).await?;
         load.await
     };
-    let loaded = serve_during(startup, plain.as_ref(), &mut waiting, load).await?;
+    let loaded = serve_during(startup, plain.first(), &mut waiting, load).await?;
 
     let startup = StartupPort { is_loaded: true, ..startup };
     let bind = bind_peer_ports(config);
-    let peer_ports = serve_during(startup, plain.as_ref(), &mut waiting, bind).await?;
+    let peer_ports = serve_during(startup, plain.first(), &mut waiting, bind).await?;
     let secure = if is_member { bind_secure_port(config)? } else { secure };
 
     let client_tls = config.tls.client.as_ref().zip(tls.client.get());
@@ -54,15 +57,17 @@ pub(super) async fn bind_ports_during<T>(
         (client.is_unified || !is_unified).then(|| Arc::new(SecurePort { is_unified, ..port }))
     };
 
-    let plain = plain.map(|listener| ClientPort { listener, waiting, secure: settings(true) });
-    // The secure port is never opened without TLS.
-    let secure = secure.zip(settings(false)).map(|(listener, secure)| ClientPort {
+    let plain = plain.into_iter().map(|listener| ClientPort {
         listener,
-        waiting: Vec::new(),
-        secure: Some(secure),
+        waiting: mem::take(&mut waiting),
+        secure: settings(true),
+    });
+    // The secure port is never opened without TLS.
+    let secure = secure.into_iter().filter_map(|listener| {
+        Some(ClientPort { listener, waiting: Vec::new(), secure: Some(settings(false)?) })
     });
 
-    Ok((loaded, plain.into_iter().chain(secure).collect(), peer_ports))
+    Ok((loaded, plain.chain(secure).collect(), peer_ports))
 }
 
 /// Runs one step of the start, and adds the connections that were kept meanwhile to `waiting`.
@@ -78,21 +83,40 @@ async fn serve_during<T>(
     result
 }
 
-fn bind_plain_port(config: &ServerConfig) -> Result<Option<TcpListener>, ServerError> {
+fn bind_plain_port(config: &ServerConfig) -> Result<Vec<TcpListener>, ServerError> {
     let listen = &config.listen;
-    let bind = || bind_client_port(config, "clientPort", (listen.ip, listen.scope_id), listen.port);
-    listen.has_plain_port.then(bind).transpose()
+    if !listen.has_plain_port {
+        return Ok(Vec::new());
+    }
+    bind_client_port(config, "clientPort", (listen.ip, listen.scope_id), listen.port)
 }
 
-fn bind_secure_port(config: &ServerConfig) -> Result<Option<TcpListener>, ServerError> {
-    let bind = |SecureAddress { ip, scope_id, port }| {
-        bind_client_port(config, "secureClientPort", (ip, scope_id), port)
+fn bind_secure_port(config: &ServerConfig) -> Result<Vec<TcpListener>, ServerError> {
+    let Some(SecureAddress { ip, scope_id, port }) = config.listen.secure else {
+        return Ok(Vec::new());
     };
-    config.listen.secure.map(bind).transpose()
+    bind_client_port(config, "secureClientPort", (ip, scope_id), port)
 }
 
-/// Binds the port of `key`, on all IPv4 and IPv6 addresses unless one is configured.
+/// Binds the port of `key` on each of its addresses.
 fn bind_client_port(
+    config: &ServerConfig,
+    key: &str,
+    (ip, scope_id): (Option<IpAddr>, u32),
+    mut port: u16,
+) -> Result<Vec<TcpListener>, ServerError> {
+    let mut listeners = Vec::new();
+    for ip in config.listen.ips_for(ip) {
+        let listener = bind_client_address(config, key, (ip, scope_id), port)?;
+        // If the system chooses the port, its first choice holds for all addresses.
+        port = listener.local_addr()?.port();
+        listeners.push(listener);
+    }
+    Ok(listeners)
+}
+
+/// Without an `ip`, binds all IPv4 and IPv6 addresses.
+fn bind_client_address(
     config: &ServerConfig,
     key: &str,
     (ip, scope_id): (Option<IpAddr>, u32),

@@ -224,7 +224,7 @@ pub(super) fn connection_context(
             secure_client_port: AtomicI32::new(conf.secure_client_port),
             conf,
             environment: Environment::of_process(full_version()),
-            client_ip: config.listen.ip,
+            client_ip: config.listen.ips_for(config.listen.ip)[0],
             idle_bucket_ms: i64::from(config.listen.sessionless_cnxn_timeout_ms).max(1),
             trace_mask: AtomicI64::new(four_letter::TRACE_MASK),
             history_start: HistoryStartCache::default(),
