@@ -52,7 +52,8 @@ fi
 
 for dir in "$data_dir" ${log_dir:+"$log_dir"}; do
     rm -rf "$dir/myid" "$dir/version-2"
-    mkdir -p "$dir/version-2"
+    mkdir -p "$dir"
+    (umask o-rwx && mkdir "$dir/version-2")
 done
 
 if [ -n "$myid" ]; then

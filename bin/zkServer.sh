@@ -114,6 +114,8 @@ start() {
     fi
     ready="$ZOOPIDFILE.ready"
     rm -f "$ready"
+    # This copy of the log is closed to other users, like the server's own file.
+    (umask o-rwx && : >> "$out") 2> /dev/null
     ROOKEEPER_READY_FILE="$ready" nohup "${server[@]}" > "$out" 2>&1 < /dev/null &
     if ! printf %s $! > "$ZOOPIDFILE"; then
         echo FAILED TO WRITE PID

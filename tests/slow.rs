@@ -165,6 +165,7 @@ mod library {
 
 mod security {
     mod audit;
+    mod file_modes;
     mod loopback;
     mod newest_release;
     mod observer_master;

@@ -42,7 +42,7 @@ fn another_user_is_refused_at_both_ends() -> Result<()> {
     ));
     server.wait_for_line("refused a local user")?;
     for command in [SESSIONS, limit] {
-        here.expect(&format!("{other} {command}"), 1, "use that user or root");
+        here.expect(&format!("{other} {command}"), 1, "user or root");
     }
     here.stdout(&format!(
         "{other} sh -c 'rm -f data/limits.conf; echo all path=/ deny > data/limits.conf'"

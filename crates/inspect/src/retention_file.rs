@@ -18,7 +18,7 @@ const NAME: &str = "rookeeper.retention";
 pub fn write(data_dir: &Path, period_ms: Option<i64>, bytes_max: u64) -> io::Result<()> {
     let path = data_dir.join(NAME);
     match period_ms {
-        Some(ms) => platform::file::replace(&path, 0o644, format!("{ms} {bytes_max}\n").as_bytes()),
+        Some(ms) => platform::file::replace(&path, 0o640, format!("{ms} {bytes_max}\n").as_bytes()),
         None if path.exists() => fs::remove_file(path),
         None => Ok(()),
     }

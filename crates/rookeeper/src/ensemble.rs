@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use command::{CommandError, CommandResult, Suggestion, eprint_if_terminal, eprint_line, outln};
 use formats::srvr::Mode;
+use platform::file::{DATA_DIR_MODE, create_dirs};
 use tree::DigestScheme;
 
 use config_file::ConfigFile;
@@ -237,10 +238,10 @@ fn server_line(arguments: &Arguments, id: u16) -> String {
 
 /// Writes the server's `zoo.cfg` and `myid`.
 fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFile> {
-    fs::create_dir_all(&arguments.dir)?;
+    create_dirs(&arguments.dir, DATA_DIR_MODE)?;
     let folder = platform::file::resolve(&arguments.dir)?.join(format!("server-{id}"));
     let data = folder.join("data");
-    fs::create_dir_all(&data)?;
+    create_dirs(&data, DATA_DIR_MODE)?;
     fs::write(data.join("myid"), format!("{id}\n"))?;
 
     let role = if id > arguments.servers { "peerType=observer\n" } else { "" };

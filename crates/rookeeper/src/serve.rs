@@ -13,7 +13,7 @@ use cli::common::server_config::{
 };
 use command::{CommandError, CommandResult};
 use config::{CommandLine, ConfigError, LogFormat, ServerConfig, Severity};
-use platform::file::save;
+use platform::file::{create_temporary_dir, save};
 use platform::process::JpsEntry;
 use server::{ExitReason, Server, ServerError, Signals};
 
@@ -110,9 +110,8 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
 
     // The handlers come first, so that no signal leaves the folder behind.
     let mut signals = Signals::install().map_err(start_error);
-    let create_folder = || tempfile::Builder::new().prefix("rookeeper-").tempdir();
     let folder = is_temporary
-        .then(create_folder)
+        .then(|| create_temporary_dir("rookeeper-"))
         .transpose()
         .map_err(|it| CommandError::new(format!("cannot create a temporary folder: {it}")))?;
 

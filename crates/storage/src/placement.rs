@@ -7,11 +7,11 @@
 //! The check asks only for inode numbers, because reading a file's times makes Linux write its
 //! inode at the next fdatasync.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use platform::file::{is_at, open_any, sync_dir};
+use platform::file::{DATA_DIR_MODE, create_dir, is_at, open_any, sync_dir};
 
 use crate::error::Error;
 
@@ -62,8 +62,8 @@ impl Placement {
         for place in self.places().iter_mut().filter(|place| !is_at(&place.dir, &place.path)) {
             let path = &place.path;
             let sync_parent = |()| sync_dir(&path.join(".."));
-            let created = fs::create_dir(path).and_then(sync_parent).and_then(|()| open_any(path));
-            let dir = created.map_err(|_| moved_error(path))?;
+            let created = create_dir(path, DATA_DIR_MODE).and_then(sync_parent);
+            let dir = created.and_then(|()| open_any(path)).map_err(|_| moved_error(path))?;
             lock(path)?;
 
             place.dir = dir;

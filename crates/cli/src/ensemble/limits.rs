@@ -78,7 +78,11 @@ fn list_or_change(Arguments { action, config, json }: &Arguments) -> CommandResu
     }
 
     let place = limits_place(&config);
-    let in_file = |error: String| CommandError::new(format!("{}: {error}", place.path.display()));
+    let in_file = |error: String| {
+        let is_denied = error.contains("Permission denied");
+        let advice = if is_denied { "; use the server's user or root" } else { "" };
+        CommandError::new(format!("{}: {error}{advice}", place.path.display()))
+    };
     let _turn = action.as_ref().and_then(|_| wait_for_turn(&config));
     let is_new = action.is_some() && place.path.try_exists().is_ok_and(|exists| !exists);
     let old = if is_new { Vec::new() } else { place.read().map_err(in_file)?.unwrap_or_default() };
@@ -185,9 +189,11 @@ fn write(place: &LimitsPlace, text: &str) -> io::Result<()> {
             file::save(&place.path, 0o644, |mut it| it.write_all(text.as_bytes()))
         }
         _ => {
-            let new = NewFile::create(&place.path, 0o644)?;
-            // The server must be able to read root's file.
-            file::set_mode(new.file(), 0o644)?;
+            // The server must be able to read the file of root, or of any user but its own.
+            let is_servers_user = place.trusted_uid.is_some() && effective_uid() != 0;
+            let mode = if is_servers_user { 0o640 } else { 0o644 };
+            let new = NewFile::create(&place.path, mode)?;
+            file::set_mode(new.file(), mode)?;
             new.file().write_all(text.as_bytes())?;
             new.publish(true)
         }

@@ -11,7 +11,7 @@ use command::{
     ClosedOutput, CommandError, CommandResult, Progress, eprint_if_terminal, eprint_line,
     on_closed_output, print_line,
 };
-use platform::file::NewFile;
+use platform::file::{DATA_FILE_MODE, NewFile};
 use storage::frame_entry;
 
 use super::ToolArguments;
@@ -37,9 +37,6 @@ const MAGIC: &[u8] = b"ZKLG";
 
 /// The length of the file header: magic number, version and database id.
 const HEADER_LEN: usize = 16;
-
-/// The permissions of a new log, before the umask.
-const MODE: u32 = 0o666;
 
 /// The marker at the end of each entry.
 const END: u8 = b'B';
@@ -326,7 +323,8 @@ struct RepairedLog {
 impl RepairedLog {
     fn create(log: &Path) -> CommandResult<RepairedLog> {
         let path = PathBuf::from(format!("{}.fixed", log.display()));
-        let created = NewFile::create(&path, MODE).and_then(|it| Ok((it.file().try_clone()?, it)));
+        let created =
+            NewFile::create(&path, DATA_FILE_MODE).and_then(|it| Ok((it.file().try_clone()?, it)));
         let Some((output, file)) = created.ok().filter(|_| path.symlink_metadata().is_err()) else {
             let path = path.display();
             let text = format!("Recovery file {path} already exists or not writable");
@@ -430,7 +428,7 @@ fn write_chopped(file: File, target: &Path, zxid: i64) -> io::Result<Option<usiz
     let mut log = LogReader::new(file)?;
     let header: [u8; HEADER_LEN] = log.take()?;
 
-    let chopped = NewFile::create(target, MODE)?;
+    let chopped = NewFile::create(target, DATA_FILE_MODE)?;
     let mut output = BufWriter::new(chopped.file().try_clone()?);
     output.write_all(&header)?;
     print_line(&format!(

@@ -19,6 +19,13 @@ use windows_sys::Win32::Storage::FileSystem::FILE_FLAG_BACKUP_SEMANTICS;
 pub use self::identity::{FileId, change_stamp, is_at, is_in_lock_table};
 pub use self::new_file::{NewFile, is_descriptor, is_regular, replace, save};
 
+/// The permissions of a new file with data, before the umask. Other users get none, because a file
+/// knows no ACLs. The umask decides for the group, which backup agents and a pod's `fsGroup` use.
+pub const DATA_FILE_MODE: u32 = 0o660;
+
+/// The permissions of a new directory with such files, before the umask.
+pub const DATA_DIR_MODE: u32 = 0o770;
+
 /// The directory of a file, which is `.` for a bare name.
 #[must_use]
 pub fn parent(path: &Path) -> &Path {
@@ -49,12 +56,35 @@ pub fn write_options(mode: u32) -> OpenOptions {
 ///
 /// # Errors
 /// Returns an error if one cannot be created.
-#[cfg_attr(windows, expect(unused_variables, reason = "files inherit their permissions"))]
 pub fn create_dirs(path: &Path, mode: u32) -> io::Result<()> {
+    dir_builder(mode).recursive(true).create(path)
+}
+
+/// Like [`create_dirs`], for one directory.
+///
+/// # Errors
+/// Returns an error if its parent is missing, or if the name is taken.
+pub fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
+    dir_builder(mode).create(path)
+}
+
+#[cfg_attr(windows, expect(unused, reason = "files inherit their permissions"))]
+fn dir_builder(mode: u32) -> DirBuilder {
     let mut builder = DirBuilder::new();
     #[cfg(unix)]
     builder.mode(mode);
-    builder.recursive(true).create(path)
+    builder
+}
+
+/// Creates a directory for data among the temporary files. Dropping it removes it.
+///
+/// # Errors
+/// Returns an error if it cannot be created.
+pub fn create_temporary_dir(prefix: &str) -> io::Result<tempfile::TempDir> {
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(DATA_DIR_MODE));
+    builder.prefix(prefix).tempdir()
 }
 
 /// Opens a directory or a file for reading.

@@ -7,11 +7,13 @@ mod subtree;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 use std::{fs, io};
 
+use platform::file::{DATA_FILE_MODE, NewFile};
 use rookeeper_client::{Create, Delete, ErrorCode, MultiError, Node, Set, Zxid};
 
 use crate::error::{At, Error};
@@ -83,6 +85,7 @@ impl Configuration {
 
     /// Saves loaded settings to `file`, and falls back to it when no server is reachable.
     ///
+    /// A new file is closed to other users, and an existing one keeps its permissions.
     /// [`Settings::cache_error`] reports a failure to write the file.
     #[must_use]
     pub fn cache_file(mut self, file: &Path) -> Configuration {
@@ -149,7 +152,14 @@ impl Configuration {
 
     fn write_cache(&self, settings: &Settings) -> io::Result<()> {
         let Some(path) = &self.file else { return Ok(()) };
-        platform::file::replace(path, 0o666, &serde_json::to_vec_pretty(&settings.values)?)
+        let new = NewFile::create(path, DATA_FILE_MODE)?;
+        // The owner may have chosen who reads the file.
+        if let Some(earlier) = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file) {
+            new.file().set_permissions(earlier.permissions())?;
+        }
+
+        new.file().write_all(&serde_json::to_vec_pretty(&settings.values)?)?;
+        new.publish(true)
     }
 
     fn read_cache(&self) -> Option<Settings> {

@@ -1,8 +1,10 @@
 //! A log file with size-based rotation.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+
+use platform::file::{DATA_FILE_MODE, write_options};
 
 /// The size at which the file is rotated.
 const BYTES_MAX: u64 = 64 << 20;
@@ -23,7 +25,8 @@ impl LogFile {
     }
 
     fn with_limit(path: &Path, bytes_max: u64) -> io::Result<LogFile> {
-        let file = OpenOptions::new().create(true).append(true).open(path)?;
+        // The lines name znodes and clients, and may be those of the audit log.
+        let file = write_options(DATA_FILE_MODE).create(true).append(true).open(path)?;
         let bytes = file.metadata()?.len();
         Ok(LogFile { path: path.to_owned(), file, bytes, bytes_max })
     }

@@ -120,7 +120,7 @@ impl LimitsFile {
     fn save(&self, content: Option<Vec<u8>>) -> io::Result<()> {
         match content {
             _ if self.place.saved() == content => Ok(()),
-            Some(bytes) => platform::file::replace(&self.place.saved_path, 0o644, &bytes),
+            Some(bytes) => platform::file::replace(&self.place.saved_path, 0o640, &bytes),
             None => std::fs::remove_file(&self.place.saved_path),
         }
     }

@@ -1,11 +1,11 @@
 //! Advisory locks (`flock`) that keep two Rookeeper servers out of the same directory.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use platform::file::{is_at, is_in_lock_table};
+use platform::file::{DATA_FILE_MODE, is_at, is_in_lock_table, write_options};
 
 use crate::error::Error;
 use crate::file_name::LOCK_FILE;
@@ -133,8 +133,8 @@ fn read_pid(dir: &Path) -> Option<u32> {
 
 /// Returns the file, and whether this call created it.
 fn open(path: &Path) -> io::Result<(File, bool)> {
-    let mut options = OpenOptions::new();
-    options.read(true).write(true);
+    let mut options = write_options(DATA_FILE_MODE);
+    options.read(true);
 
     match options.clone().create_new(true).open(path) {
         Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {}

@@ -9,6 +9,11 @@ use platform::file;
 use super::{Access, Disk, DiskFile, DiskSpace, Entry, FileIdentity};
 use crate::file_name::FileName;
 
+/// How many new directories of a path are closed to other users: `version-2`, and `dataDir` or
+/// `dataLogDir`. Those above must stay open, because after a restore by root, the server's user
+/// gets only these two (C-250).
+const CLOSED_LEVELS: usize = 2;
+
 /// The real filesystem.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RealDisk;
@@ -19,21 +24,7 @@ impl Disk for RealDisk {
     }
 
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
-        if dir.is_dir() {
-            return Ok(());
-        }
-
-        let parent = dir.parent().filter(|p| !p.as_os_str().is_empty());
-        if let Some(parent) = parent {
-            self.create_dir(parent)?;
-        }
-
-        match fs::create_dir(dir) {
-            // Another process has created the directory since the check above.
-            Err(e) if e.kind() == io::ErrorKind::AlreadyExists && dir.is_dir() => {}
-            created => created?,
-        }
-        self.sync_dir(parent.unwrap_or(Path::new(".")))
+        create_durably(dir, CLOSED_LEVELS)
     }
 
     fn open(&self, path: &Path, access: Access) -> io::Result<Box<dyn DiskFile>> {
@@ -42,8 +33,8 @@ impl Disk for RealDisk {
     }
 
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>> {
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(true);
+        let mut options = file::write_options(file::DATA_FILE_MODE);
+        options.read(true).create(true).truncate(true);
         Ok(Box::new(RealFile(options.open(path)?)))
     }
 
@@ -63,6 +54,26 @@ impl Disk for RealDisk {
         let [free_bytes, total_bytes] = file::free_and_total_bytes(dir)?;
         Some(DiskSpace { free_bytes, total_bytes })
     }
+}
+
+/// Creates `dir` and its ancestors. The last `closed_levels` of them are for data.
+fn create_durably(dir: &Path, closed_levels: usize) -> io::Result<()> {
+    if dir.is_dir() {
+        return Ok(());
+    }
+
+    let parent = dir.parent().filter(|p| !p.as_os_str().is_empty());
+    if let Some(parent) = parent {
+        create_durably(parent, closed_levels.saturating_sub(1))?;
+    }
+
+    let mode = if closed_levels > 0 { file::DATA_DIR_MODE } else { 0o777 };
+    match file::create_dir(dir, mode) {
+        // Another process has created the directory since the check above.
+        Err(e) if e.kind() == io::ErrorKind::AlreadyExists && dir.is_dir() => {}
+        created => created?,
+    }
+    file::sync_dir(parent.unwrap_or(Path::new(".")))
 }
 
 fn entry(found: &fs::DirEntry) -> io::Result<Entry> {
