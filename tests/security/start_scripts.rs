@@ -71,29 +71,72 @@ fn doctor_lists_what_a_running_java_server_would_lose() -> Result<()> {
          {secure} {REQUIRE}=false zoo.cfg => 1 =true would become false
          {secure} zoo.cfg => 0 ! command line: -Djute.maxbuffer=2000000 would be lost
          grep -v fips zoo.cfg > new.cfg; {secure} new.cfg => 0 fips-mode=false would be lost
-         {secure} -Djute.maxbuffer=2000000 zoo.cfg => 0 all carry over"
+         {secure} -Djute.maxbuffer=2000000 zoo.cfg => 0 all carry over
+         rm vm; rookeeper doctor zoo.cfg => 1 cannot read its options file"
     );
     check(folder.path(), "", &script).map(drop)
 }
 
-/// C-190
 #[test]
 fn settings_without_effect_get_a_warning() -> Result<()> {
     let doctor = format!("rookeeper doctor {} data", ports::free(1));
     let script = format!(
-        "KAFKA_OPTS={REQUIRE}=true {doctor} => 0 ! KAFKA_OPTS: {REQUIRE}=true would be lost
+        "KAFKA_OPTS=-Dzookeeper.snapCount=9 {doctor} => 0 ! KAFKA_OPTS: -Dzookeeper.snapCount=9 would be lost
          JAVA_OPTS=-Dzookeeper.ssl.keyStore.password=s3cret {doctor} => 0 ! JAVA_OPTS:
          KAFKA_OPTS='-Dznode.container.maxPerMinute=9 -Dx' {doctor} -Dznode.container.maxPerMinute=9 | grep KAFKA => 1
          {doctor} -Dzookeeper.{PROVIDER} => 0 ! the SASL provider is registered, but no client
          {doctor} -Djava.security.properties=a => 0 this file is not read
          _JAVA_OPTIONS=$'-Dx=\\xff -Dzookeeper.skipACL=yes' {doctor} => 0 ACL checks are disabled
-         JVMFLAGS=@$PWD/gone {doctor} => 0 gone does not exist
+         KAFKA_OPTS=@$PWD/gone {doctor} => 0 its settings are not checked
          JVMFLAGS=@$PWD {doctor} => 2 cannot be read
          echo @loop > loop; JVMFLAGS=@loop {doctor} => 2 nest too deeply
-         JVMFLAGS='-Dpassword=a -s3cret @s3cret' {doctor} => 0
+         JVMFLAGS='-Dpassword=a -s3cret' {doctor} => 0
          {doctor} --password=s3cret => 2 Unknown option: --password"
     );
     check(tempdir()?.path(), "", &script).map(drop)
+}
+
+#[test]
+fn a_missing_file_of_options_stops_the_start() -> Result<()> {
+    let operands = format!("{} data", ports::free(1));
+    let script = format!(
+        "JVMFLAGS=@$PWD/gone rookeeper doctor {operands} => 2 would not start
+         JVMFLAGS=@$PWD rookeeper doctor {operands} => 2 would not start
+         rookeeper doctor --json -XX:VMOptionsFile=$PWD/gone {operands} | grep '^{{' => 0 gone does not exist
+         JDK_JAVA_OPTIONS=@$PWD/gone rookeeper server {operands} => 2 gone does not exist
+         echo -XX:VMOptionsFile=$PWD/gone > outer; rookeeper server @outer {operands} => 2 outer: options file
+         JVMFLAGS='-Dpassword=a @s3cret' rookeeper server {operands} => 2 with a relative path
+         CLIENT_JVMFLAGS=@$PWD/gone rookeeper ls / => 2 gone does not exist
+         test ! -e data => 0"
+    );
+    check(tempdir()?.path(), &format!("127.0.0.1:{}", ports::free(1)), &script).map(drop)
+}
+
+/// C-190
+#[test]
+fn a_protection_in_a_variable_that_is_not_read_stops_the_start() -> Result<()> {
+    let server = Server::plain(Kind::rookeeper())?;
+    let folder = server.folder();
+    fs::write(folder.join("server.jaas"), format!("Server {{ {MODULE} user_a=s3cret; }};"))?;
+    fs::write(
+        folder.join("broker.jaas"),
+        format!("Client {{ {MODULE} username=a password=b; }};"),
+    )?;
+
+    let operands = format!("{} other", ports::free(1));
+    let jaas = "-Djava.security.auth.login.config";
+    let all = format!("{jaas}=server.jaas -Dzookeeper.{PROVIDER} {REQUIRE}=true");
+    let script = format!(
+        "KAFKA_OPTS='{all}' rookeeper doctor {operands} => 2 would not start
+         KAFKA_OPTS='{all}' rookeeper server {operands} => 2 KAFKA_OPTS has {REQUIRE}=true
+         JAVA_OPTS={jaas}=server.jaas rookeeper server {operands} => 2 into SERVER_JVMFLAGS
+         echo {REQUIRE}=true > flags; EXTRA_ARGS=@flags rookeeper server {operands} => 2 EXTRA_ARGS has
+         KAFKA_OPTS='{all}' SERVER_JVMFLAGS='{all}' rookeeper doctor {operands} => 0 would start
+         KAFKA_OPTS={jaas}=broker.jaas rookeeper doctor {operands} => 0 would start
+         KAFKA_OPTS='{all}' rookeeper ls / --config zoo.cfg => 0 zookeeper
+         KAFKA_OPTS='{all}' rookeeper server --temporary < /dev/null => 0"
+    );
+    check(folder, &server.addr().to_string(), &script).map(drop)
 }
 
 #[test]

@@ -23,6 +23,21 @@ pub enum ConfigError {
         /// The I/O error.
         error: io::Error,
     },
+    /// An `@FILE` or `-XX:VMOptionsFile` does not exist. Java does not start either.
+    #[error("{origin}: options file {name} does not exist; restore it, or remove its flag")]
+    MissingOptions {
+        /// Where the file is named.
+        origin: Origin,
+        /// Its path, unless that may be a secret.
+        name: String,
+    },
+    /// Protections of the server are only in variables that it does not read.
+    #[error(
+        "the server would run without a protection: {}; such a variable is not read, so put the \
+         server's flags into SERVER_JVMFLAGS, or unset it if it is for another program",
+        .0.join(", ")
+    )]
+    UnreadProtections(Vec<String>),
     /// A line has a malformed Unicode escape.
     #[error(
         "{origin}: \\u is not followed by four hexadecimal digits; write \\\\u for the two characters \\ and u"

@@ -9,6 +9,7 @@ use crate::host_env::{HostEnv, read_file};
 use crate::jvm::agents;
 use crate::reports::diagnostics::diagnostics;
 use crate::reports::lost_settings::unread_settings;
+use crate::reports::unread_protections::unread_protections;
 use crate::reports::{newer_defaults::newer_defaults, unknown_protections::unknown_protections};
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::{MAX_CLIENT_CNXNS, USUAL_PORT, WHITELIST};
@@ -158,6 +159,7 @@ fn finish(mut config: ServerConfig, settings: Settings, line: &CommandLine) -> S
     let diagnostics = diagnostics(&settings, config.ensemble.is_some());
     config.newer_defaults = newer_defaults(&settings, &config);
     config.unknown_protections = unknown_protections(&settings);
+    config.unread_protections = unread_protections(line, &settings, &config);
     let unread = unread_settings(line, &settings);
     let of_agents = agents::configure(line, &mut config);
 

@@ -48,6 +48,8 @@ pub struct ServerConfig {
     pub newer_defaults: Vec<String>,
     /// The unknown keys that look like a protection.
     pub unknown_protections: Vec<UnknownProtection>,
+    /// The flags in `KAFKA_OPTS` and the like whose protection this server would lack.
+    pub unread_protections: Vec<String>,
 }
 
 /// The HTTP ports. All are closed by default.
@@ -82,6 +84,17 @@ impl ServerConfig {
             exporter.host = ip.map(IpAddr::to_string);
         }
         self.listen.confined_to = ips;
+    }
+
+    /// Checks that the server may start. Commands that only use its files need not ask.
+    ///
+    /// # Errors
+    /// [`ConfigError::UnreadProtections`].
+    pub fn check_protections(&self) -> Result<(), ConfigError> {
+        match self.unread_protections.is_empty() {
+            true => Ok(()),
+            false => Err(ConfigError::UnreadProtections(self.unread_protections.clone())),
+        }
     }
 
     /// The TCP ports on which the server listens, in one role or another.
@@ -170,6 +183,7 @@ impl ServerConfig {
             notices: Vec::new(),
             newer_defaults: Vec::new(),
             unknown_protections: Vec::new(),
+            unread_protections: Vec::new(),
         })
     }
 }

@@ -16,6 +16,7 @@ mod tls_peers;
 
 use std::process::ExitCode;
 
+use cli::common::server_config::config_error;
 use command::{CommandError, CommandResult};
 use config::ServerConfig;
 use formats::finding::{Finding, Kind, Severity};
@@ -44,7 +45,7 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
 
 /// An error means that there is no verdict.
 fn check(request: &Request, report: &mut Report) -> CommandResult<Verdict> {
-    let config = match configure_existing(&request.words) {
+    let config = match read_config(request) {
         Ok(config) => config,
         Err(error) => {
             let sentence = "Rookeeper would not start with this configuration.";
@@ -60,13 +61,20 @@ fn check(request: &Request, report: &mut Report) -> CommandResult<Verdict> {
     crate::owner::become_owner(&config.dirs.options())?;
     if request.can_read_again()
         && platform::host::user_id() != caller
-        && let Err(error) = configure_existing(&request.words)
+        && let Err(error) = read_config(request)
     {
         let sentence = "Rookeeper would not start as the owner of the data. Nothing was changed.";
         return Ok(refuse_configuration(report, &error, sentence));
     }
 
     check_start(request, &config, java.as_ref(), report)
+}
+
+/// Reads the configuration, and refuses what the server would.
+fn read_config(request: &Request) -> CommandResult<ServerConfig> {
+    let config = configure_existing(&request.words)?;
+    config.check_protections().map_err(|error| config_error(&error))?;
+    Ok(config)
 }
 
 fn refuse_configuration(report: &mut Report, error: &CommandError, sentence: &str) -> Verdict {

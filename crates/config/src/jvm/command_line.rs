@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::jvm::agents::{Agent, REMOTE_JMX_PORT};
 use crate::jvm::options::{QUOTES, read_options_file, split_argument_file, split_words};
 use crate::jvm::system::{JvmArg, SystemProperties, is_jvm_property, parse_jvm_arg};
-use crate::notice::{Notice, Severity};
+use crate::notice::Notice;
 use crate::topics::directories::AUTOCREATE;
 use crate::{ConfigError, Origin};
 
@@ -90,7 +90,7 @@ impl CommandLine {
     ///
     /// # Errors
     /// [`ConfigError::Usage`] for an argument that is neither an operand nor a known JVM flag, and
-    /// [`ConfigError::Unreadable`] for a file of options.
+    /// [`ConfigError::MissingOptions`] or [`ConfigError::Unreadable`] for a file of options.
     pub fn read(
         arguments: &[String],
         variable: impl Fn(&str) -> Option<String>,
@@ -114,15 +114,28 @@ impl CommandLine {
         }
 
         for source in FOREIGN_VARIABLES {
-            for word in split_words(&variable(source).unwrap_or_default(), QUOTES) {
-                if let JvmArg::Define { name, value } = parse_jvm_arg(&word) {
-                    line.foreign.set(name, value, Origin::Variable(source));
-                }
-                line.foreign_agents.extend(Agent::parse(&word, &Origin::Variable(source)));
-            }
+            line.parse_foreign(source, sources);
         }
 
         Ok(line)
+    }
+
+    /// Records the flags of a variable that takes no effect. Its files may be another program's, so
+    /// one that cannot be read is no error.
+    fn parse_foreign(&mut self, name: &'static str, sources: JvmSources<'_>) {
+        let place = Place { origin: Origin::Variable(name), has_operands: false, depth: 0 };
+        let mut flags = Self::default();
+        for word in split_words(&(sources.variable)(name).unwrap_or_default(), QUOTES) {
+            if flags.parse_words(&[word], &place, sources).is_err() {
+                let text = "a file of options cannot be read, so its settings are not checked";
+                self.notices.push(Notice::warning(format!("{name}: {text}")));
+            }
+        }
+
+        for (property, setting) in flags.properties.iter() {
+            self.foreign.set(property, &setting.value, Origin::Variable(name));
+        }
+        self.foreign_agents.extend(flags.agents);
     }
 
     /// Parses the options of any JVM, in its order of precedence.
@@ -141,11 +154,6 @@ impl CommandLine {
         line.parse_words(arguments, &place, sources)?;
         line.parse_variable(JVM_OVERRIDES, QUOTES, sources)?;
         Ok(line)
-    }
-
-    /// The notices about settings that may be missing.
-    pub fn warnings(&self) -> impl Iterator<Item = &Notice> {
-        self.notices.iter().filter(|notice| notice.severity == Severity::Warning)
     }
 
     fn parse_variable(
@@ -217,13 +225,10 @@ impl CommandLine {
         let text = match (sources.read_file)(path) {
             Ok(bytes) => formats::text::decode_leniently(&bytes)
                 .map_err(|problem| ConfigError::Usage(format!("{name}: {problem}")))?,
-            // Java does not start, but earlier releases did (C-190).
+            // The file may have the flags that require a login.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                // A word such as `@x` may be the rest of a password.
-                let name = if path.is_absolute() { name } else { "with a relative path" };
-                let text = "does not exist, so its settings are missing";
-                self.notices.push(Notice::warning(format!("{origin}: options file {name} {text}")));
-                return Ok(false);
+                let name = describe_options_file(path).into();
+                return Err(ConfigError::MissingOptions { origin: origin.clone(), name });
             }
             Err(error) => return Err(ConfigError::Unreadable { path: path.to_owned(), error }),
         };
@@ -253,6 +258,11 @@ impl CommandLine {
         }
         self.properties.set(name, value, origin.clone());
     }
+}
+
+/// The name of a missing file, for a message. A word such as `@x` may be the rest of a password.
+pub(crate) fn describe_options_file(path: &Path) -> &str {
+    path.to_str().filter(|_| path.is_absolute()).unwrap_or("with a relative path")
 }
 
 /// Cuts a flag after its name. The options of an agent, for example, often include a password.

@@ -1,11 +1,13 @@
 //! Finds the settings that a Java server has and this server lacks: those of a running process, and
 //! those in the variables of other start scripts.
 
+use std::cell::RefCell;
+use std::io::ErrorKind;
 use std::path::Path;
 
 use storage::JavaProcess;
 
-use crate::jvm::command_line::{CommandLine, JvmSources};
+use crate::jvm::command_line::{CommandLine, JvmSources, describe_options_file};
 use crate::jvm::options::read_options_file;
 use crate::jvm::system::{JvmArg, parse_jvm_arg};
 use crate::reports::disclosed::disclose;
@@ -71,17 +73,29 @@ impl JavaComparison {
             Default::default()
         });
 
+        // The JVM has read its files of options at its start. One that is gone since then must not
+        // hide the other settings.
+        let gone = RefCell::new(Vec::new());
+        let read_options = |path: &Path| match java.read_file(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                let name = describe_options_file(path);
+                gone.borrow_mut().push(format!("cannot read its options file {name} ({error})"));
+                Ok(Vec::new())
+            }
+            read => read,
+        };
+
         let sources = JvmSources {
             variable: &|name| environment.get(name).cloned(),
-            read_file: &|path| java.read_file(path),
+            read_file: &read_options,
             script_variables: &[],
         };
         let mut arguments = java.arguments();
         arguments.retain(|word| !matches!(parse_jvm_arg(word), JvmArg::Unknown(_)));
         let line = CommandLine::read_from(&arguments, sources)?;
-        gaps.extend(line.warnings().map(ToString::to_string));
+        gaps.extend(gone.take());
 
-        let theirs = load(&line, sources.read_file)?;
+        let theirs = load(&line, &|path| java.read_file(path))?;
         let mut lost = compare(&theirs, &load(own, &read_options_file)?);
         if let Some(cache) = environment.get(TICKET_CACHE)
             && std::env::var(TICKET_CACHE).as_ref() != Ok(cache)

@@ -6,3 +6,4 @@ pub mod lost_settings;
 pub mod newer_defaults;
 pub mod pitfalls;
 pub mod unknown_protections;
+pub mod unread_protections;

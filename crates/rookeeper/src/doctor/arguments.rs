@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use cli::common::server_config::{read_command_line, take_config};
 use command::{CommandError, CommandResult};
-use config::USAGE;
+use config::{ConfigError, USAGE};
 
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
@@ -56,7 +56,14 @@ impl Request {
         let needs_file = config.is_some();
         words.extend(config);
 
-        let line = read_command_line(&words).map_err(|error| usage_error(&error.to_string()))?;
+        let line = match read_command_line(&words) {
+            Ok(line) => line,
+            // The server would not start with such a file of options, so that is the verdict.
+            Err(ConfigError::MissingOptions { .. } | ConfigError::Unreadable { .. }) => {
+                return Ok(Request { words, file: None, shows_all, prints_json });
+            }
+            Err(error) => return Err(usage_error(&error.to_string())),
+        };
         let file = match &line.operands[..] {
             [file] if matches!(Path::new(file).try_exists(), Ok(false)) => {
                 return Err(usage_error(&format!("{file} does not exist")));

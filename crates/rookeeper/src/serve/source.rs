@@ -37,6 +37,7 @@ impl Source {
         self.check_conflicts(&line).map_err(usage)?;
         line.operands.extend(self.file.clone());
 
+        // The protections in the variables of a test are the application's, so none is checked.
         if let Some(dir) = &self.temporary_dir {
             return Ok((ServerConfig::temporary(dir, &line)?, Form::Temporary));
         }
@@ -46,6 +47,8 @@ impl Source {
             Some(Err(_)) => return Err(usage("--port takes 0 to 65535")),
             None => read_config(&line)?,
         };
+        config.check_protections()?;
+
         let form = match line.operands.len() {
             0 => Form::Plain,
             1 => Form::File,

@@ -111,10 +111,6 @@ fn parse_jvm_variables() -> Result<CommandLine, String> {
 
 fn read_jvm_flags() -> Result<Sources, String> {
     let line = parse_jvm_variables()?;
-    for warning in line.warnings() {
-        eprint_line(&format!("warning: {}", escape_field(&warning.text)));
-    }
-
     let mut properties = Sources::default();
     for (key, property) in line.properties.iter() {
         // Replies have no limit by default, and a host's setting for all its JVMs must not add one.
