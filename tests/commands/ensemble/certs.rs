@@ -35,6 +35,7 @@ fn certs_keeps_keys_private_and_never_overwrites() {
 fn no_security_option_is_ignored_silently() {
     let workspace = Workspace::without_server();
     workspace.write("server.jaas", "Server { D required user_a=b; };");
+    workspace.write("empty.jaas", "\n");
     workspace.write("client.cfg", "\u{feff}zookeeper.client.secure=yes\r\n");
     for (arguments, exit_code, message) in [
         ("shell -client-configuration client.cfg ls /", 2, "use true or false"),
@@ -42,6 +43,7 @@ fn no_security_option_is_ignored_silently() {
         ("shell -Dzookeeper.client.secure=1 ls /", 2, "use true or false"),
         ("count /a --sasl-user bob", 2, "ROOKEEPER_SASL_PASSWORD"),
         ("bench sessions --jaas server.jaas", 2, "no section Client"),
+        ("ls --jaas empty.jaas", 2, "it is empty"),
         ("ls --keytab a", 2, "--principal"),
         ("ls --key-store-password-file a", 2, "--key-store"),
         ("ls -D name", 2, "NAME=VALUE"),

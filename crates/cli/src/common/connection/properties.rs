@@ -18,6 +18,7 @@ use super::unused_flags::{CLIENT_VARIABLE, SHARED_VARIABLE, deserves_warning};
 
 const MAX_BUFFER: &str = "jute.maxbuffer";
 const JAAS_FILE: &str = "java.security.auth.login.config";
+const JAAS_SECTION: &str = "zookeeper.sasl.clientconfig";
 const SECURE: &str = "zookeeper.client.secure";
 const SCRIPT_VARIABLES: [&str; 2] = [CLIENT_VARIABLE, SHARED_VARIABLE];
 
@@ -52,6 +53,11 @@ pub(super) fn load(
     if let Some(file) = &options.jaas {
         properties.set(JAAS_FILE, &file.to_string_lossy(), "--jaas");
         properties.set("zookeeper.sasl.client", "true", "--jaas");
+
+        // A section that is asked for by name must exist.
+        if !properties.0.contains_key(JAAS_SECTION) {
+            properties.set(JAAS_SECTION, "Client", "--jaas");
+        }
     }
 
     let security = load_security(options, &properties).or_else(|error| {
@@ -68,9 +74,6 @@ pub(super) fn load(
         Ok(security)
     })?;
 
-    if let (Some(file), None) = (&options.jaas, security.sasl()) {
-        return Err(format!("{}: the JAAS file has no section Client", file.display()));
-    }
     warn(&security, &properties, &jvm);
 
     let reply_bytes_max = properties.0.get(MAX_BUFFER).map(|(value, source)| {
