@@ -17,6 +17,10 @@ use crate::typed::{Text, Typed};
 /// U+FEFF in UTF-8, read as ISO-8859-1.
 pub const BYTE_ORDER_MARK: &str = "\u{ef}\u{bb}\u{bf}";
 
+/// The advice for an entry without a key. As in Java, control characters are trimmed from keys.
+pub const NO_KEY: &str =
+    "the line has no key, and may be the Ctrl-Z that ends a DOS file; delete it";
+
 /// A raw key and value, with the origin to name in messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {

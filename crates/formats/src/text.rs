@@ -92,8 +92,11 @@ fn check_no_nul(text: &str, first_line: usize) -> Result<(), String> {
     ))
 }
 
-/// The invisible character would become a part of the last value.
-fn check_no_ctrl_z(text: &str) -> Result<(), String> {
+/// Checks the end of a file. The invisible character would become a part of the last value.
+///
+/// # Errors
+/// Names the character.
+pub fn check_no_ctrl_z(text: &str) -> Result<(), String> {
     match text.ends_with('\x1a') {
         true => Err("the file ends with Ctrl-Z, as in DOS; delete that character".to_owned()),
         false => Ok(()),

@@ -305,3 +305,13 @@ fn doctor_names_each_port_of_java_that_will_close() -> Result<()> {
     ensure!(report.contains("all carry over") && !report.contains("will close"), "{report}");
     Ok(())
 }
+
+#[test]
+fn doctor_names_a_ctrl_z_after_the_rules() {
+    let here = Workspace::without_server();
+    here.write("rules.yaml", "rules:\r\n- pattern: a\r\n\x1a");
+    let flag = format!("-javaagent:jmx_prometheus.jar=127.0.0.1:{}:rules.yaml", ports::free(1));
+
+    let report = here.stdout(&format!("rookeeper doctor {flag} {} data", ports::free(1)));
+    assert!(report.contains("Ctrl-Z"), "{report}");
+}

@@ -123,6 +123,7 @@ fn parse_entries(path: &Path, bytes: &[u8]) -> Result<Vec<Setting>, ConfigError>
 
 fn checked(entries: Vec<Setting>, version: Zxid) -> Result<MemberLines, ConfigError> {
     match entries.iter().find(|setting| !is_membership_key(&setting.key)) {
+        Some(setting) if setting.key.is_empty() => Err(setting.invalid(crate::settings::NO_KEY)),
         Some(setting) => {
             Err(setting.invalid("a dynamic file may have only server, group and weight lines"))
         }
@@ -194,6 +195,12 @@ mod tests {
 
     fn rewrite(old: &str, client_keys: ClientKeys<'_>) -> String {
         String::from_utf8(rewrite_main(old.as_bytes(), "/d", [client_keys; 2]).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn a_final_ctrl_z_is_named_as_the_cause() {
+        let entries = parse_entries(Path::new("dynamic"), b"server.1=a:1:2\r\n\x1a").unwrap();
+        assert!(checked(entries, Zxid::ZERO).is_err_and(|it| it.to_string().contains("Ctrl-Z")));
     }
 
     /// C-096

@@ -3,6 +3,8 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
+use formats::text::check_no_ctrl_z;
+
 use crate::settings::{Setting, Settings};
 use crate::{ConfigError, HostEnv, Origin};
 
@@ -34,7 +36,8 @@ pub fn read_myid(
     let origin = Origin::Line { file: path.clone(), line };
     let setting = Setting { key: "myid".into(), value: value.escape_debug().to_string(), origin };
     let id = value.parse().map_err(|_| {
-        let encoding = formats::text::decode_text(&bytes).err();
+        let encoding =
+            formats::text::decode_text(&bytes).and_then(|_| check_no_ctrl_z(value)).err();
         setting.invalid(encoding.unwrap_or_else(|| "write only the number of this server".into()))
     })?;
 
@@ -90,6 +93,13 @@ mod tests {
     #[test]
     fn utf16_without_a_mark_is_named_as_the_cause() {
         assert!(read(b"2\0\r\0\n\0").unwrap_err().contains("UTF-16 without a byte order mark"));
+    }
+
+    #[test]
+    fn ctrl_z_is_named_as_the_cause() {
+        for bytes in ["2\x1a", "2\x1a\r\n"] {
+            assert!(read(bytes.as_bytes()).unwrap_err().contains("Ctrl-Z"), "{bytes:?}");
+        }
     }
 
     #[test]

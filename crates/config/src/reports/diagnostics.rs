@@ -74,6 +74,8 @@ impl Diagnostics {
     fn warn_unknown_key(&mut self, key: &str, origin: &Origin) {
         let hint = if key.starts_with(BYTE_ORDER_MARK) {
             "the file begins with a byte order mark; save it without".to_owned()
+        } else if key.is_empty() {
+            crate::settings::NO_KEY.to_owned()
         } else if key.contains('\0') {
             "the line is in UTF-16, as PowerShell's >> appends it; retype it".to_owned()
         } else if let Some(rest) = key.strip_prefix("zookeeper.") {
@@ -176,6 +178,12 @@ mod tests {
         check("syncEnabled=false\nforceSnapshotSync=true", &[], &[&warning]);
         let note = format!("ignored: syncEnabled, forceSnapshotSync {reason}");
         check("syncEnabled=true\nforceSnapshotSync=false", &[], &[&note]);
+    }
+
+    #[test]
+    fn a_final_ctrl_z_is_named() {
+        let warning = format!("zoo.cfg, line 2:  is not a known key; {}", crate::settings::NO_KEY);
+        check("tickTime=1\r\n\x1a", &[], &[&warning]);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Instant;
 
+use formats::text::{check_no_ctrl_z, decode_lossy};
 use formats::yaml::{Map, Node};
 
 use super::bean::{Bean, DOMAIN};
@@ -48,7 +49,10 @@ impl JmxRules {
     /// # Errors
     /// Returns the reason why the port cannot be served with this file.
     pub fn load(path: &Path) -> Result<JmxRules, String> {
-        JmxRules::parse(&read(path).map_err(|error| format!("cannot read the file: {error}"))?)
+        let bytes = read(path).map_err(|error| format!("cannot read the file: {error}"))?;
+        // The parser's own error would blame a line that looks right.
+        let ctrl_z = || check_no_ctrl_z(decode_lossy(&bytes).trim_end()).err();
+        JmxRules::parse(&bytes).map_err(|error| ctrl_z().unwrap_or(error))
     }
 
     pub(super) fn parse(bytes: &[u8]) -> Result<JmxRules, String> {
