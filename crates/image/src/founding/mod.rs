@@ -80,6 +80,11 @@ pub(crate) struct Volume {
 }
 
 impl Volume {
+    /// True if the server is a member, as far as its files know.
+    pub(crate) fn is_member(&self, id: u8) -> bool {
+        self.source != Source::Guest && lists(&self.lines, id)
+    }
+
     /// Returns what the volume tells of its pod. A server that has joined an ensemble is no founder.
     pub(crate) fn report(&self, release: &Release, id: u8, has_server: bool) -> Report {
         let is_founder = !self.has_history && (!has_server || self.source == Source::Founders);
@@ -140,14 +145,13 @@ pub(crate) fn decide(
     read_members: impl FnOnce() -> Option<Members>,
 ) -> Decision {
     let is_clone = release.is_stranger_to(&volume.lines);
-    let is_member = volume.source != Source::Guest && lists(&volume.lines, id);
     if is_clone && !release.adopts_clones {
         return Decision::Hold(format!(
             "the volume of {} was copied from another release, whose pods it names; to make the \
              copy an ensemble of its own, upgrade with adoptClonedVolumes=true",
             release.host(id)
         ));
-    } else if is_member && !is_clone {
+    } else if volume.is_member(id) && !is_clone {
         let conflict = find_conflict(release, id, &volume.report(release, id, false), reports);
         return conflict.filter(|_| volume.has_history).map_or(Decision::Resume, Decision::Stop);
     }

@@ -3,10 +3,11 @@
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{SessionId, Zxid};
+use base::{ServerId, SessionId, Zxid};
 use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
 use wire::admin::AdminRequest;
 use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, ReconfigRequest, TxnHeader, WriteRequest};
+use zab::MemberAddress;
 
 use super::keeper::KeeperOffer;
 use super::reply_tail::ReplyTail;
@@ -121,6 +122,9 @@ pub trait Monitor {
 
     /// Called before a client is refused because it has seen a zxid after this server's own.
     fn on_newer_zxid(&mut self, _conn: ConnId, _session: SessionId, _seen: Zxid, _own: Zxid) {}
+
+    /// Called when a `reconfig` request of `session` invites a server that is not a member.
+    fn on_invited(&mut self, _session: SessionId, _server: ServerId, _address: &MemberAddress) {}
 
     /// Called when this server rejects a `reconfig` request.
     fn on_reconfig_rejected(&mut self, _rejected: &RejectedReconfig<'_>) {}

@@ -12,6 +12,7 @@ use wire::LeaseReply;
 use zab::PingSeq;
 
 use super::digests::ResyncArbiter;
+use super::invitations::Invitations;
 use super::settings::LocalSessions;
 use crate::failover::LeaseTerms;
 use crate::sessions::{Holder, Move, Moves, Owners};
@@ -79,6 +80,7 @@ pub(crate) struct LeaderState {
     pub(crate) arbiter: ResyncArbiter,
     /// During a return to Java's passwords, the marked sessions whose clients hold those.
     pub(crate) returned: BTreeSet<SessionId>,
+    pub(crate) invitations: Invitations,
     confirmed: PingSeq,
     /// The time of the last tick. After a pause, no session expires before `grace_until_ms`.
     ticked_ms: i64,

@@ -6,7 +6,7 @@
 //! - `standalone`, `member/`: the two kinds of log.
 //! - `effect`, `step`, `settings`: what they exchange with the shell and the core.
 //! - `message`, `forwarded`: the packets of the quorum port.
-//! - `role`, `leader_state`, `learner_state`, `relay`: the state that ends with an epoch.
+//! - `role`, `leader_state`, `learner_state`, `relay`, `invitations`: the state that ends with an epoch.
 //! - `digests`, `divergence`: finding and repairing trees that differ.
 //! - `activation`: the wait for a new configuration's file.
 
@@ -18,6 +18,7 @@ mod settings;
 mod activation;
 mod digests;
 mod divergence;
+mod invitations;
 mod leader_state;
 mod learner_state;
 mod relay;

@@ -10,6 +10,7 @@ use rookeeper_client::{
 };
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use super::invitation::invite;
 use super::rules;
 use super::survey::{Report, Surveyor};
 use crate::members::Inspector;
@@ -199,6 +200,14 @@ impl Admin {
         let silent =
             |_| Err(CommandError::unavailable("the ensemble does not respond; nothing changed"));
         timeout(self.timeout(), checks).await.unwrap_or_else(silent)
+    }
+
+    /// Invites a joiner. A lost request is no error, because the caller repeats it.
+    pub(super) async fn invite(&self, joiner: &Member) -> CommandResult {
+        match timeout(self.timeout(), invite(&self.client, &joiner.to_string())).await {
+            Ok(Err(error)) if !is_connection_error(error.code()) => Err(explain(&error)),
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     /// Applies `edit` if the configuration is still `current`, and returns the new configuration.

@@ -5,17 +5,18 @@ use std::time::Duration;
 
 use command::{CommandError, CommandResult};
 use rookeeper_client::{EnsembleConfig, Member, Role};
+use tokio::time::Instant;
 
 use super::admin::{Admin, Edit, outdated};
+use super::invitation::INVITATION_INTERVAL;
 use super::rules::{self, Ids};
 use super::survey::{Report, State, find_leader};
 use super::wait::{Obstacle, Wait};
 use crate::members::Mode;
 
-/// The advice for a joiner that runs and finds no leader. No server reveals whether it admits only
-/// members.
-const MAY_BE_REFUSED: &str = "with rookeeper.strictMembership or Kerberos between servers, it is \
-    refused until it is a member, so use cluster add --via-observer";
+/// The advice for a joiner that runs and finds no leader. Only the leader's log has the cause.
+const MAY_BE_REFUSED: &str = "the leader's log shows whether it is refused; with Kerberos between \
+    servers it is until it is a member, so use cluster add --via-observer";
 
 /// What a server must be before the next step.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -335,7 +336,8 @@ impl<'a> Change<'a> {
         Ok(())
     }
 
-    /// Waits until a server meets `goal`. A dry run looks only once.
+    /// Waits until a server meets `goal`, and invites it if it is not a member. A dry run invites
+    /// no server, and looks only once.
     async fn wait_for(&mut self, member: &Member, goal: Goal, action: &str) -> CommandResult {
         let action = format!("server {} to {action}", member.id);
         if self.options.dry_run {
@@ -347,10 +349,17 @@ impl<'a> Change<'a> {
 
         self.step(format!("waiting for {action}"));
         let mut wait = Wait::new(action, self.options.limit);
-        while let Some(obstacle) = self.find_obstacle(member, goal).await? {
+        let is_joiner = self.config.member(member.id).is_none();
+        let mut invitation_due = Instant::now();
+        loop {
+            if is_joiner && Instant::now() >= invitation_due {
+                self.admin.invite(member).await?;
+                invitation_due = Instant::now() + INVITATION_INTERVAL;
+            }
+
+            let Some(obstacle) = self.find_obstacle(member, goal).await? else { return Ok(()) };
             wait.pause(self.admin, obstacle).await?;
         }
-        Ok(())
     }
 
     /// Returns why a server does not meet `goal` yet.

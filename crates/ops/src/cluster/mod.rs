@@ -8,6 +8,7 @@
 
 mod admin;
 mod change;
+mod invitation;
 mod local_access;
 mod passwords;
 mod rules;
@@ -19,6 +20,7 @@ mod wait;
 
 pub use admin::{Admin, Caller};
 pub use change::{Change, ChangeOptions, ChangeOutcome};
+pub use invitation::{INVITATION_INTERVAL, invite};
 pub use local_access::allow_local_reconfig;
 pub use passwords::switch_passwords;
 pub use rules::{quorum_size, voters};

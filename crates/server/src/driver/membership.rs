@@ -3,6 +3,7 @@
 use base::ServerId;
 use node::zab::{MemberAddress, Membership, QuorumConfig};
 
+use super::Driver;
 use crate::config::Ensemble;
 
 /// A copy of the core's membership, with this server's own addresses.
@@ -62,6 +63,14 @@ impl MembershipView {
         {
             log_pending(me, config);
         }
+    }
+}
+
+impl Driver {
+    /// The line with which an authorized `reconfig` has invited a server that is not a member. This
+    /// locks the driver's state.
+    pub(crate) fn invited(&self, server: ServerId) -> Option<MemberAddress> {
+        self.lock().engine.core.invited(server).cloned()
     }
 }
 

@@ -2,8 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
-use base::{SessionId, Zxid};
+use base::{ServerId, SessionId, Zxid};
 use metrics::{Counter, CounterSet, Refusal, Summary, namespace};
+use node::zab::MemberAddress;
 use node::{
     Admission, ClientWrite, Completion, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
     Replica, SlowRequest,
@@ -91,6 +92,16 @@ impl Monitor for DriverShell<'_> {
 
     fn on_newer_zxid(&mut self, conn: ConnId, session: SessionId, seen: Zxid, own: Zxid) {
         self.log_newer_zxid(conn, session, seen, own);
+    }
+
+    fn on_invited(&mut self, session: SessionId, server: ServerId, address: &MemberAddress) {
+        let peers = Vec::from_iter(address.peers.iter().map(ToString::to_string));
+        tracing::info!(
+            server = server.0,
+            address = peers.join("|"),
+            %session,
+            "invited a server; it may sync before it is a member"
+        );
     }
 
     fn on_reconfig_rejected(&mut self, rejected: &RejectedReconfig<'_>) {

@@ -187,7 +187,7 @@ impl Gate {
             return (Line::Member, self.directory.endpoints(server, |it| it.election_port));
         }
 
-        if let Some(line) = self.find_in_lists(server) {
+        if let Some(line) = self.driver.invited(server).or_else(|| self.find_in_lists(server)) {
             return (Line::Named, self.endpoints_of(&line));
         }
 

@@ -32,6 +32,21 @@ pub struct ConfigChange<'a> {
     pub expected_version: Option<Zxid>,
 }
 
+impl ConfigChange<'_> {
+    /// The servers for which the request has a well-formed line, whether or not it is valid.
+    #[must_use]
+    pub fn named_servers(&self) -> BTreeMap<ServerId, MemberAddress> {
+        match self.members {
+            Some(members) => parse_list(members).map(|list| list.addresses).unwrap_or_default(),
+            None if self.joining.len() > TEXT_BYTES_MAX => BTreeMap::new(),
+            None => {
+                let lines = entries(self.joining).filter_map(|line| parse_joiner(line).ok());
+                lines.map(|(server, address, _)| (server, address)).collect()
+            }
+        }
+    }
+}
+
 /// Why a leader refuses to change the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReconfigError {
@@ -87,7 +102,7 @@ impl QuorumConfig {
         }
 
         let next = match change.members {
-            Some(members) => QuorumConfig::parse(&members.replace(',', "\n"))?,
+            Some(members) => parse_list(members)?,
             None => self.changed_incrementally(change)?,
         };
         let next = QuorumConfig { version, ..next };
@@ -141,6 +156,9 @@ impl QuorumConfig {
         let mut joiners = BTreeSet::new();
         for line in entries(change.joining) {
             let (server, address, is_observer) = parse_joiner(line)?;
+            if !address.has_client_port() {
+                return Err(BadArguments("a joining server needs a client port"));
+            }
             members.insert(server, (address, is_observer));
             joiners.insert(server);
         }
@@ -164,15 +182,16 @@ impl QuorumConfig {
     }
 }
 
+fn parse_list(members: &str) -> Result<QuorumConfig, ConfigError> {
+    QuorumConfig::parse(&members.replace(',', "\n"))
+}
+
 /// Parses `server.N=ADDRESS`. The flag is true for an observer.
 fn parse_joiner(line: &str) -> Result<(ServerId, MemberAddress, bool), ReconfigError> {
     let (key, value) = line.split_once('=').ok_or(BadArguments("write server.N=ADDRESS"))?;
     let server = ServerId(number(key.rsplit('.').next().unwrap_or(key))?);
 
     let (address, is_observer) = MemberAddress::parse(value)?;
-    if !address.has_client_port() {
-        return Err(BadArguments("a joining server needs a client port"));
-    }
     Ok((server, address, is_observer))
 }
 

@@ -49,8 +49,9 @@ pub enum Cluster {
 
     /// Add a member, once it has caught up with the leader.
     ///
-    /// Start the new server first, with the lines of the current members and its own line. It then
-    /// follows the leader without a vote. It becomes a voter, unless its line says observer.
+    /// Start the new server first, with the lines of the current members and its own line. The
+    /// command invites it to sync with the leader. It then becomes a voter, unless its line says
+    /// observer.
     #[command(
         after_help = "Examples:\n  rookeeper cluster add 'server.4=zoo4:2888:3888;2181'\n  rookeeper cluster add 'server.5=zoo5:2888:3888:observer;2181'"
     )]
@@ -106,7 +107,7 @@ pub struct Add {
     member: Member,
 
     /// Add it as an observer before it has caught up, and give it the vote afterwards. Needed with
-    /// rookeeper.strictMembership or Kerberos between servers, which admit only members.
+    /// Kerberos between servers, which admits only members.
     #[arg(long)]
     via_observer: bool,
 

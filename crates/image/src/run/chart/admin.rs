@@ -87,6 +87,15 @@ pub fn read_committed_members(connection: &ConnectionOptions) -> Result<Option<M
     Ok(version.filter(|_| !lines.is_empty()).map(|it| Members { lines, version: it.into() }))
 }
 
+/// Lets the pod's server sync before it is a member. Fails without a quorum.
+pub(super) fn invite(release: &Release, id: u8) -> Result {
+    let line = release.line(id);
+    let invited = with_session(&connection(&release.hosts())?, async |client| {
+        ops::cluster::invite(client, line.trim_end()).await.for_path(CONFIG)
+    });
+    invited.map_err(|error| format!("cannot invite server {id}: {}", error.text))
+}
+
 pub(super) fn succeed(command: &mut Command) -> Result {
     let status = at("rookeeper", command.status())?;
     let name = command.get_args().next().unwrap_or_default().display();

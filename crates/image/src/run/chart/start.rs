@@ -126,6 +126,8 @@ fn join(
 
     if !lists(&members.lines, id) {
         log(&format!("server {id} is not a member; it follows without a vote until it is added"));
+        // This spares the server a refusal at its first attempt. The watch process repeats it.
+        log_failure(admin::invite(release, id));
         return Ok(members.lines + &release.line(id));
     }
 

@@ -1,16 +1,18 @@
-//! A pod's request for its vote, and the znode that keeps it from asking during a shrink.
+//! A pod's requests for an invitation and for its vote, and the znode that keeps it from asking for
+//! the vote during a shrink.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fs, thread};
 
 use cli::common::session::with_session;
 use ops::PathContext;
+use ops::cluster::INVITATION_INTERVAL;
 
 use super::pod::{self, at};
-use super::{admin, beacon, scale};
+use super::{admin, beacon, scale, volume};
 use crate::Result;
 use crate::founding::{Release, lists};
 use crate::run::log;
@@ -65,12 +67,21 @@ pub(super) fn update_shrinks(
 }
 
 /// Whenever the server serves, asks for its vote until it has one, and ends the shrinks whose
-/// pods are gone. Runs until the container ends.
+/// pods are gone. Invites a server that is no member until it serves. Runs until the container
+/// ends.
 pub(super) fn run(system: &System<'_>, id: u8) {
     let mut handled_count = None;
     let mut logged = None;
+    let mut invitation_due = Instant::now() + INVITATION_INTERVAL;
     let mut step = || {
         let release = pod::release()?;
+        if Instant::now() >= invitation_due {
+            invitation_due = Instant::now() + INVITATION_INTERVAL;
+            if !volume::read()?.is_member(id) && !beacon::own_report(true)?.is_serving {
+                return admin::invite(&release, id);
+            }
+        }
+
         let is_new = !Path::new(HAS_FINISHED).exists();
         let count = beacon::count_pods(&release);
         if !is_new && handled_count == Some(count) || !beacon::own_report(true)?.is_serving {
