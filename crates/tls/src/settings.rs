@@ -160,7 +160,7 @@ pub struct Settings {
     pub server_trust_store: Option<StoreFile>,
     /// Whether the accepting side asks for a certificate.
     pub client_auth: ClientAuth,
-    /// The dialing side's check, from `hostnameVerification`.
+    /// The dialing side's check, from `hostnameVerification`. It is never [`NamePolicy::Warn`].
     pub server_names: NamePolicy,
     /// The accepting side's check, which also needs `clientHostnameVerification`.
     pub client_names: NamePolicy,
@@ -311,19 +311,19 @@ impl Parser<'_> {
         let checks_servers = self.flag(any, true)?;
         let checks_clients = self.flag(clients, is_quorum)? && checks_servers;
 
-        // Before 3.9.6, members checked no names in FIPS mode. Enforcing a mere default could cost
-        // such an ensemble its quorum (C-170). A store for one side is newer, and often stands
-        // beside a public CA, whose certificates only their names tell apart.
+        // The accepting side knows only a source address, which NAT or a new pod changes. Before
+        // 3.9.6, members checked no names in FIPS mode, so enforcing a mere default there could
+        // cost the quorum (C-170). A store for one side is newer, and often stands beside a public
+        // CA, whose certificates only their names tell apart.
         let is_unset = |name| self.get(name).is_none();
-        let enforcing = [any, "client.keyStore.location", "server.trustStore.location"];
+        let enforcing = [any, clients, "client.keyStore.location", "server.trustStore.location"];
         let is_default = is_quorum && fips_mode && enforcing.into_iter().all(is_unset);
         let policy = |is_on, is_default| match (is_on, is_default) {
             (false, _) => NamePolicy::Ignore,
             (true, true) => NamePolicy::Warn,
             (true, false) => NamePolicy::Enforce,
         };
-        let for_clients = policy(checks_clients, is_default && is_unset(clients));
-        Ok((policy(checks_servers, is_default), for_clients))
+        Ok((policy(checks_servers, false), policy(checks_clients, is_default)))
     }
 
     fn store(&self, store: &str) -> Result<Option<StoreFile>, Error> {

@@ -208,7 +208,9 @@ fn names_are_checked_as_the_settings_select() {
     assert_refused(handshake(&side(Purpose::Client, ""), &port, "localhost"), "not for 127.0.0.1");
 
     let (lax, strict) = (side(Purpose::Quorum, ""), side(Purpose::Quorum, "fips-mode=false"));
-    handshake(&lax, &lax, "other").unwrap();
+    // C-170
+    handshake(&lax, &lax, "localhost").unwrap();
+    assert_refused(handshake(&lax, &lax, "other"), "not for other");
     handshake(&strict, &lax, "localhost").unwrap();
     assert_refused(handshake(&strict, &lax, "other"), "not for 127.0.0.1 or other");
     let no_dns = side(Purpose::Quorum, "fips-mode=false ssl.quorum.allowReverseDnsLookup=false");
@@ -512,7 +514,6 @@ fn members_use_the_stores_of_each_side_and_reload_them() {
     extra += " ssl.quorum.clientHostnameVerification=false";
     let member = endpoint(Purpose::Quorum, Some(&server), &public.chain, &extra);
 
-    // C-170: beside a public CA, a warning about the name would protect nothing.
     assert_refused(handshake(&member, &member, "other"), "not for other");
     assert_eq!(handshake(&member, &member, "localhost"), Ok(Some("CN=dialer".into())));
     assert_eq!(member.context.check_own_trust(Side::Server), Ok(()));

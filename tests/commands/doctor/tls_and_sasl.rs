@@ -59,8 +59,9 @@ fn doctor_predicts_the_name_checks_of_members() {
         ("127.0.0.1", "ocsp=true", 0, "CN=127.0.0.1 names no CRL or OCSP responder ["),
         ("zk9", "hostnameVerification=true", 1, "error: connections to this member are refused"),
         ("zk9", "hostnameVerification=false", 0, NO_FINDING),
-        ("zk9", "clientHostnameVerification=true", 0, "from this member may be refused"),
-        ("zk9", "clientAuth=need", 0, "are admitted with a warning"),
+        ("zk9", "clientHostnameVerification=true", 1, "from this member may be refused"),
+        ("zk9", "clientAuth=need", 1, "error: connections to this member are refused"),
+        ("zk9", "clientAuth=need", 1, "from this member are admitted with a warning"),
     ] {
         workspace.write(
             "zoo.cfg",

@@ -110,34 +110,34 @@ fn tls_quorum_refuses_members_without_the_right_certificate() -> Result<()> {
 
 /// C-170
 #[test]
-fn tls_quorum_warns_of_a_misnamed_member_until_verification_is_set() -> Result<()> {
+fn tls_quorum_dials_no_misnamed_member_by_default() -> Result<()> {
     let pki = Pki::new()?;
     pki.issue("member", "ca", LOCALHOST)?;
     pki.issue("misnamed", "ca", "subjectAltName=DNS:elsewhere.test")?;
     let mut ensemble = start(&pki, &vec![Kind::rookeeper(); 3], "sslQuorum=true")?;
-    let warning = "admitted a member whose certificate names another host";
+    let warning = "accepted a connection whose certificate names another host";
     ensure!(!ensemble.logs().contains(warning));
+
+    // Server 1 has the lowest id, so it hears of a leader only from members that dial it.
     let store = format!("ssl.quorum.keyStore.location={}", pki.path("misnamed.pem").display());
-    respawn(&mut ensemble[3], &store)?;
+    respawn(&mut ensemble[1], &store)?;
+    wait_for_log(&ensemble[3], "refused: it is for")?;
     ensemble.wait_for_write(3)?;
-    // At most one warning for each direction.
-    ensure!(wait_for_log(&ensemble[1], warning)? <= 2, "{}", ensemble.logs());
+    ensure!(ensemble.mode(1).is_none(), "the misnamed member has joined");
+    ensure!(wait_for_log(&ensemble[3], warning)? == 1, "{}", ensemble.logs());
 
     for member in 1..=3 {
-        respawn(&mut ensemble[member], "ssl.quorum.hostnameVerification=true")?;
+        respawn(&mut ensemble[member], "ssl.quorum.hostnameVerification=false")?;
     }
-    ensemble.wait_for_write(1)?;
-    wait_for_log(&ensemble[1], "refused: it is for")?;
-    ensure!(ensemble.mode(3).is_none(), "the misnamed member has joined");
-    Ok(())
+    ensemble.wait_for_write(1)
 }
 
 /// With TLS 1.3, a member learns of the refusal only after its own handshake has ended.
 #[test]
 fn tls_quorum_a_member_logs_that_its_certificate_is_refused() -> Result<()> {
     let pki = Pki::new()?;
-    pki.issue("member", "ca", "")?;
-    pki.issue("one-way", "ca", "extendedKeyUsage=serverAuth")?;
+    pki.issue("member", "ca", LOCALHOST)?;
+    pki.issue("one-way", "ca", &format!("{LOCALHOST}\nextendedKeyUsage=serverAuth"))?;
     let mut ensemble = start(&pki, &vec![Kind::rookeeper(); 3], "sslQuorum=true")?;
     // The member in the middle asks server 3 for a callback, and keeps its connection to server 1.
     let store = format!("ssl.quorum.keyStore.location={}", pki.path("one-way.pem").display());
@@ -174,7 +174,7 @@ fn tls_quorum_logs_a_repeated_failure_and_a_flood_once() -> Result<()> {
 #[test]
 fn tls_quorum_carries_sasl_and_reloads_its_stores() -> Result<()> {
     let pki = Pki::new()?;
-    pki.issue("member", "ca", "")?;
+    pki.issue("member", "ca", LOCALHOST)?;
     pki.self_sign("renewed", "/CN=stranger")?;
     let module = "org.apache.zookeeper.server.auth.DigestLoginModule required";
     let jaas = format!(

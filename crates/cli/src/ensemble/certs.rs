@@ -1,7 +1,7 @@
 //! `rookeeper certs`: certificate authorities, and certificates for members and clients.
 //!
-//! Members and clients have separate CAs. By default servers enforce no names among themselves, so
-//! with one CA every client's certificate would also admit it to the quorum ports.
+//! Members and clients have separate CAs. By default a member checks no name when it accepts a
+//! connection, so with one CA every client's certificate would pass a handshake on the quorum ports.
 
 use std::fs;
 use std::io::{self, Write};

@@ -27,8 +27,8 @@ pub(crate) fn newer_defaults(settings: &Settings, config: &ServerConfig) -> Vec<
              behavior, set ssl.quorum.allowReverseDnsLookup=false",
         ),
         (
-            quorum.is_some_and(|it| it.server_names == NamePolicy::Warn),
-            "a member whose certificate names another host is admitted with a warning; for \
+            quorum.is_some_and(|it| it.client_names == NamePolicy::Warn),
+            "a member may connect from an address that its certificate does not name; for \
              3.10's behavior, set ssl.quorum.hostnameVerification=true",
         ),
         (

@@ -43,7 +43,8 @@ for mode in "${modes[@]}"; do
     expect neither 'not for' "${one_way[@]}" role=dial
 done
 
-# An empty value leaves the key unset. In FIPS mode, only a key that is set is enforced (C-170).
+# An empty value leaves the key unset. In FIPS mode, the accepting side then only warns (C-170).
 expect neither 'not for' peer=other.pem hostnameVerification= fips-mode=false
 expect neither 'not for' peer=other.pem hostnameVerification= clientHostnameVerification=true role=accept
-expect rookeeper '' peer=other.pem hostnameVerification=
+expect neither 'not for' peer=other.pem hostnameVerification= role=dial
+expect rookeeper '' peer=other.pem hostnameVerification= role=accept

@@ -1,4 +1,4 @@
-//! Warnings about members that are admitted although their certificates name other hosts (C-170).
+//! Warnings about peers that connect from an address that their certificates do not name (C-170).
 
 use std::collections::HashSet;
 
@@ -30,8 +30,8 @@ impl NameWarnings {
                 tracing::warn!(
                     subject = info.subject,
                     %cause,
-                    "admitted a member whose certificate names another host; issue one with its \
-                     name and address, then set ssl.quorum.hostnameVerification=true"
+                    "accepted a connection whose certificate names another host; issue one with the \
+                     member's address, or set ssl.quorum.clientHostnameVerification=false"
                 );
             }
         });

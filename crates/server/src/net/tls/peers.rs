@@ -69,14 +69,9 @@ impl PeerTls {
     /// Runs the handshake, if any, on a connection to `host`.
     pub(crate) async fn connect(&self, socket: TcpStream, host: &str) -> io::Result<Transport> {
         let Some(endpoint) = self.dialing() else { return Ok(Transport::Plain(socket)) };
-        let settings = endpoint.context.settings();
         let address = socket.peer_addr()?.ip();
         let connection = endpoint.context.connect(host, address).map_err(io::Error::other)?;
-        let stream = finish(endpoint.handshake(socket, connection.into())).await?;
-        if settings.server_names == NamePolicy::Warn {
-            self.name_warnings.check(&stream, NameCheck::of_server(settings, host, Some(address)));
-        }
-        Ok(Transport::Tls(stream))
+        finish(endpoint.handshake(socket, connection.into())).await.map(Transport::Tls)
     }
 }
 
