@@ -51,8 +51,13 @@ fn probe(ensemble: &mut Ensemble, id: Id) -> Result<bool> {
 
 #[test]
 fn the_operator_scales_up_restarts_pods_and_scales_down() -> Result<()> {
-    let mut ensemble =
-        Ensemble::dynamic(&[]).customize(|_, settings| settings.line("skipACL=yes")).start()?;
+    Ensemble::on_hosts(|network| {
+        let pods = Ensemble::dynamic(&[]).network(network);
+        scale(pods.customize(|_, settings| settings.line("skipACL=yes")).start()?)
+    })
+}
+
+fn scale(mut ensemble: Ensemble) -> Result<()> {
     let mut written = Vec::new();
     for id in 1..=3 {
         start_pod(&mut ensemble, id)?;

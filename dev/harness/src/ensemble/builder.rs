@@ -14,7 +14,7 @@ use crate::processes::ports;
 use crate::processes::server::Settings;
 
 /// The highest id that a dynamic ensemble can start.
-const ID_MAX: Id = 9;
+pub(super) const ID_MAX: Id = 9;
 
 /// A server's ports.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -173,8 +173,8 @@ impl<'a> EnsembleBuilder<'a> {
         };
         let all = (1..=last).map(|id| (id, self.member_settings(&ensemble, id))).collect();
         if self.is_dynamic {
-            let is_plain = self.observers == 0 && matches!(self.links, Links::Direct);
-            ensure!(is_plain, "a dynamic ensemble starts with voters on loopback");
+            let is_plain = self.observers == 0 && !matches!(self.links, Links::Proxied { .. });
+            ensure!(is_plain, "a dynamic ensemble starts with voters, and without a proxy");
             ensemble.dynamic_settings = all;
             let lines = ensemble.voters(&Vec::from_iter(1..=count));
             (1..).zip(&self.kinds).try_for_each(|(id, kind)| ensemble.launch(id, kind, &lines))?;

@@ -3,11 +3,14 @@
 //! The harness writes a server's `zoo.cfg` only when a test asks for it.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
+use super::builder::ID_MAX;
 use super::{Change, Config, Ensemble, Id, TIMEOUT};
+use crate::faults::network::Network;
 use crate::processes::client::Session;
 use crate::processes::kind::Kind;
 use crate::processes::server::{Server, Settings};
@@ -37,6 +40,20 @@ pub(super) fn settings(folder: &Path) -> Settings {
 }
 
 impl Ensemble {
+    /// Runs a test on a network that has a host for each id of a dynamic ensemble. On loopback,
+    /// every joiner would be admitted for its address.
+    pub fn on_hosts(test: impl FnOnce(&Network) -> Result<()>) -> Result<()> {
+        Network::run_isolated(ID_MAX.into(), test)
+    }
+
+    pub(super) fn host(&self, id: Id) -> Ipv4Addr {
+        self.dynamic_settings.get(&id).map_or(Ipv4Addr::LOCALHOST, |settings| settings.host)
+    }
+
+    fn line(&self, id: Id, role: &str) -> String {
+        self.ports[&id].line(id, role).replace("127.0.0.1", &self.host(id).to_string())
+    }
+
     pub(super) fn is_dynamic(&self) -> bool {
         !self.dynamic_settings.is_empty()
     }
@@ -49,7 +66,7 @@ impl Ensemble {
     /// Returns the line that makes `id` a voter.
     #[must_use]
     pub fn voter(&self, id: Id) -> String {
-        self.ports[&id].line(id, "participant")
+        self.line(id, "participant")
     }
 
     /// Returns the lines that make `ids` voters.
@@ -61,7 +78,7 @@ impl Ensemble {
     /// Returns the line that makes `id` an observer.
     #[must_use]
     pub fn observer(&self, id: Id) -> String {
-        self.ports[&id].line(id, "observer")
+        self.line(id, "observer")
     }
 
     /// Writes a server's `myid`, and its `zoo.cfg` with the settings and then `lines`. The file has

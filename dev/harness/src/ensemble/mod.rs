@@ -6,7 +6,7 @@ mod dynamic;
 mod operator;
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::ops::{Index, IndexMut};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -93,7 +93,7 @@ impl Ensemble {
     /// Returns a server's client address.
     pub fn addr(&self, id: Id) -> SocketAddr {
         match self.is_dynamic() {
-            true => (Ipv4Addr::LOCALHOST, self.ports[&id].client).into(),
+            true => (self.host(id), self.ports[&id].client).into(),
             false => self[id].addr(),
         }
     }
