@@ -21,6 +21,7 @@ mod commands {
         mod migration;
         mod newest_release;
         mod shared_port;
+        mod unlisted;
     }
 
     mod ensemble {

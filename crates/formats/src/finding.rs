@@ -131,6 +131,8 @@ kinds! {
     ProtectionLost = "protection-lost", Error;
     /// Another member cannot hold an election with Rookeeper.
     MemberTooOld = "member-too-old", Error;
+    /// A Rookeeper leader would refuse a server, because no voter lists it.
+    Unlisted = "unlisted", Error;
     /// Another setting of the running Java server would be lost.
     SettingLost = "setting-lost", Note;
     /// A setting is probably a mistake.

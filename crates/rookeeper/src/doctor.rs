@@ -13,6 +13,7 @@ mod members;
 mod report;
 mod security;
 mod tls_peers;
+mod unlisted;
 
 use std::process::ExitCode;
 

@@ -279,6 +279,11 @@ impl Inspector {
         self.identify(server).await.map(|identity| identity.id)
     }
 
+    /// The members that a server lists; none if it does not tell.
+    pub(super) async fn read_list(&self, server: &Server) -> Vec<Member> {
+        self.identify(server).await.map(|identity| parse(&identity.list)).unwrap_or_default()
+    }
+
     async fn identify(&self, server: &Server) -> Option<Identity> {
         match self.send(server, b"conf").await {
             Ok(conf) => {

@@ -14,6 +14,7 @@ use server::DryRun;
 
 use super::ensemble_check::{EnsembleCheck, java_release, weigh};
 use super::report::Check;
+use super::unlisted::{self, OwnServer};
 
 /// How long one server may take for one request.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -37,8 +38,27 @@ pub(super) fn check_members(
         found.mark(&mut rows);
 
         rows.iter_mut().for_each(|row| drop_known(row, known, Some(ensemble.my_id)));
-        Ok(EnsembleCheck::new(&rows, &found, ensemble.my_id, config.features.digest))
+        let mut result = EnsembleCheck::new(&rows, &found, ensemble.my_id, config.features.digest);
+
+        if ensemble.strict_membership {
+            let members = list.lines().filter_map(|line| line.parse().ok()).collect();
+            let own = OwnServer { id: ensemble.my_id, members, has_data: data.zxid.0 > 0 };
+            result.check.findings.extend(check_unlisted(&inspector, &own, &rows).await);
+        }
+        Ok(result)
     })
+}
+
+async fn check_unlisted(inspector: &Inspector, own: &OwnServer, rows: &[Row]) -> Vec<Finding> {
+    if own.is_on_loopback() {
+        return Vec::new();
+    }
+
+    let mut rosters = Vec::new();
+    for row in rows {
+        rosters.push(inspector.read_roster(row).await);
+    }
+    unlisted::check(own, rows, &rosters)
 }
 
 fn check_standalone(
