@@ -3,7 +3,7 @@
 use base::{Epoch, Zxid};
 use node::zab::{EnsembleId, Epochs, Evidence, Fork, Identity, StoredIdentity};
 use storage::{DataDirectory, Error, Remains};
-use wire::{Secret, SecretRecord};
+use wire::{Passwords, Secret, SecretRecord};
 
 /// The identity that the member's data has. A damaged file counts as none, because a member without
 /// an id can still rejoin its ensemble.
@@ -76,4 +76,14 @@ pub fn make_clone(directory: &DataDirectory, id: EnsembleId, secret: Secret) -> 
         directory.save_secret_file(&SecretRecord { secret, ..record }.to_text())?;
     }
     set_ensemble_id(directory, id)
+}
+
+/// Makes a stopped server start with Java's session passwords, and so admit Java members. A client
+/// that holds a secret password loses its session if it reaches one of those.
+///
+/// # Errors
+/// Returns an error if the disk fails.
+pub fn use_java_passwords(directory: &DataDirectory, spare: Secret) -> Result<(), Error> {
+    let secret = read_secret(directory)?.map_or(spare, |record| record.secret);
+    directory.save_secret_file(&SecretRecord { secret, passwords: Passwords::Java }.to_text())
 }

@@ -42,7 +42,7 @@ pub use busy::{BusyDetector, CoreSample};
 pub use callers::{Caller, Contest};
 pub use disk::{DiskHost, DiskSettings, DiskWorker, LiveSnapshot, Synced};
 pub use disk_queue::{DiskQueue, QueuedBatch, Work};
-pub use identity::{make_clone, read_identity, set_ensemble_id};
+pub use identity::{make_clone, read_identity, set_ensemble_id, use_java_passwords};
 pub use inbox::{Inbox, Message};
 pub use links::{Attempt, LinkTable};
 pub use remedy::{explain_obstacle, quarantine_notice};

@@ -243,6 +243,9 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
     let data = folder.join("data");
     create_dirs(&data, DATA_DIR_MODE)?;
     fs::write(data.join("myid"), format!("{id}\n"))?;
+    if arguments.java.is_some() {
+        admit_java(&data)?;
+    }
 
     let role = if id > arguments.servers { "peerType=observer\n" } else { "" };
     let port = arguments.port + id - 1;
@@ -257,6 +260,15 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
     let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };
     config.reset()?;
     Ok(config)
+}
+
+/// With secret session passwords, the other members would keep the Java server out.
+fn admit_java(data_dir: &Path) -> io::Result<()> {
+    let (data_dir, data_log_dir) = (data_dir.to_owned(), data_dir.to_owned());
+    let options = storage::DirectoryOptions { data_dir, data_log_dir, autocreate: true };
+
+    let directory = storage::DataDirectory::open(&options).map_err(io::Error::other)?;
+    server::use_java_passwords(&directory, server::random_secret()?).map_err(io::Error::other)
 }
 
 fn history_files(arguments: &Arguments, id: u16, address: &str) -> inspect::history::Directory {

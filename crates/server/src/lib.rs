@@ -49,7 +49,7 @@ pub use admin::status_reader::StatusReader;
 pub use audit::AUDIT_TARGET;
 pub use config;
 pub use driver::BARE_STATE_TARGET;
-pub use engine::make_clone;
+pub use engine::{make_clone, use_java_passwords};
 pub use lifecycle::dry_run::DryRun;
 pub use lifecycle::running_members::find_running_members;
 pub use lifecycle::signals::Signals;

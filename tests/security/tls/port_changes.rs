@@ -32,7 +32,8 @@ impl Members {
 
         let lines = lines.replace('@', &format!("{}/", pki.folder().display()));
         let customize = |_, settings| lines.split_whitespace().fold(settings, Settings::line);
-        let ensemble = Ensemble::dynamic(&[]).customize(customize).open_to([kind]).start()?;
+        let ensemble =
+            Ensemble::dynamic(&[]).customize(customize).open_to([&harness::JAVA]).start()?;
         let mut this = Members { ensemble, pki, first_secure_port: ports::free(4) };
 
         let lines = [this.line(1, clients), this.line(2, ";PLAIN"), this.line(3, ";PLAIN")];
