@@ -39,6 +39,14 @@ impl Secret {
         self.mac(purpose, message).verify_slice(tag).is_ok()
     }
 
+    /// Another key, from which this one cannot be computed. Each `label` gives a different one.
+    #[must_use]
+    pub fn derive(&self, label: &[u8]) -> Secret {
+        let tag = self.sign(b"key", label);
+        let half = |start: usize| u128::from_be_bytes(core::array::from_fn(|at| tag[start + at]));
+        Secret([half(0), half(16)])
+    }
+
     pub(crate) fn mac(&self, purpose: &[u8], message: &[u8]) -> Hmac<Sha256> {
         let key = self.0.map(u128::to_be_bytes);
         let mac = Hmac::new_from_slice(key.as_flattened()).expect("HMAC takes a key of any length");

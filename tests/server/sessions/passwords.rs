@@ -151,7 +151,12 @@ fn the_return_waits_for_a_client_that_is_away() -> Result<()> {
     switch_to(&ensemble[other], "java")?;
 
     // A session that has seen both switches holds Java's password.
+    let key = |id| {
+        fs::read_to_string(ensemble[id].files().join(SECRET_FILE)).map(|it| it[..71].to_owned())
+    };
+    let old_key = key(other)?;
     switch_to(&ensemble[other], "secret")?;
+    ensure!(key(other)? != old_key, "the key from beside Java has stayed");
     back.reconnect_with_retry(ensemble.addr(other))?;
     ensure!(has_secret_password(&open(ensemble.addr(follower))?));
     Ok(())

@@ -136,7 +136,11 @@ impl ServerCore {
 
         leader.returned.clear();
         self.password_return.scan_at_ms = cx.now.mono_ms + SCAN_INTERVAL_MS;
-        self.replication.store_secret(SecretRecord { passwords, ..record });
+
+        // Beside Java, a stranger may have obtained the old key, and no session depends on it.
+        let member = self.replication.member().filter(|_| record.passwords == Passwords::Java);
+        let secret = member.and_then(QuorumMember::new_secret).unwrap_or(record.secret);
+        self.replication.store_secret(SecretRecord { secret, passwords });
 
         // Members store the record before this transaction. So once that is committed, every later
         // leader has the record.

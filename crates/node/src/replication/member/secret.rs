@@ -29,7 +29,7 @@ pub(crate) fn is_new_data(last: Zxid) -> bool {
 #[derive(Default)]
 pub(super) struct SharedSecret {
     record: Option<SecretRecord>,
-    /// The key that this server gives an ensemble that has none. Without one, it knows no secrets.
+    /// The source of new keys, which never leaves this server. Without it, it knows no secrets.
     spare: Option<Secret>,
     /// True once the current leader or observer master has sent its record.
     pub(super) is_from_leader: bool,
@@ -112,8 +112,13 @@ impl QuorumMember {
         }
     }
 
+    /// A key that no other server has seen. It differs after each transaction.
+    pub(crate) fn new_secret(&self) -> Option<Secret> {
+        Some(self.secret.spare?.derive(&self.peer.history().last().0.to_be_bytes()))
+    }
+
     fn create_secret_if_none(&mut self) {
-        let Some(secret) = self.secret.spare.filter(|_| self.lacks_secret_as_leader()) else {
+        let Some(secret) = self.new_secret().filter(|_| self.lacks_secret_as_leader()) else {
             return;
         };
 
