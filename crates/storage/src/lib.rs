@@ -93,8 +93,8 @@ pub use retention::HistoryRetention;
 pub use snapshot::{
     ChunkSynced, FrozenTree, HasRoom, Seen, SharedDiskThrottle, SnapshotContent, SnapshotEnd,
     SnapshotFile, SnapshotOptions, SnapshotSource, Throttle, ThrottleStep, Unthrottled,
-    load_snapshot, load_snapshot_within, receive_snapshot, send_snapshot, valid_snapshots,
-    verify_snapshot_stream, write_snapshot,
+    load_snapshot, load_snapshot_within, read_snapshot_acls, receive_snapshot, send_snapshot,
+    valid_snapshots, verify_snapshot_stream, write_snapshot,
 };
 pub use staging::{StagedSnapshot, StagingArea};
 pub use writers::{

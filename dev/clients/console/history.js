@@ -17,19 +17,19 @@ const failureOf = (page, operation) =>
 
 /** @type {Record<string, (context: Context) => Promise<void>>} */
 const scenarios = {
-  async "history needs what a restore needs"({ tab, page }) {
+  async "history needs the superuser"({ tab, page }) {
     await tab.show("/app");
     await tab.press("Delete");
     await tab.see("dialog", "You cannot undo this in this session");
     await tab.confirm("Cancel");
 
     await page.getByRole("link", { name: "History" }).click();
-    await tab.see(".state", "sign in with digest as the superuser");
+    await tab.see(".state", "sign in as the superuser");
     assert.match(await failureOf(page, "undo"), /^NoAuth/);
     await tab.signIn("digest", "super", "wrong");
     await tab.see(".tools", "password not verified");
-    await tab.see(".state", "Not authorized");
-    assert.match(await failureOf(page, "undo"), /Not authorized/);
+    await tab.see(".state", "with the right password");
+    assert.match(await failureOf(page, "undo"), /^NoAuth/);
 
     await tab.press("Sign in…");
     await tab.type("User", "super");

@@ -89,10 +89,10 @@ fn every_source_shows_who_changed_what_and_what_it_held() {
 
 /// C-206
 #[test]
-fn the_admin_port_needs_what_a_restore_needs() {
+fn the_admin_port_needs_the_superuser() {
     let (workspace, url) = with_admin_port("admin.restore.enabled=false");
     let history = format!("rookeeper history / {url}");
-    workspace.expect(&history, 1, "Not authorized; history needs the credentials");
+    workspace.expect(&history, 1, "history needs the credentials (--auth) of the superuser");
     workspace.expect(&format!("{history} --auth digest:super:wrong"), 1, "Not authorized");
     workspace.expect(&format!("{history} --auth digest:super:s"), 1, "admin.restore.enabled");
 }

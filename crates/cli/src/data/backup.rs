@@ -28,7 +28,7 @@ use crate::common::server_config::Location;
 #[command(after_help = "Examples:
   rookeeper backup --config conf/zoo.cfg backup.tar
   rookeeper backup --data-dir /var/lib/zookeeper - | gzip > backup.tar.gz
-  rookeeper backup --url http://zk1:8080 --auth digest:root:secret --server zk1:2181 backup.tar")]
+  rookeeper backup --url http://zk1:8080 --auth digest:super:secret --server zk1:2181 backup.tar")]
 #[command(group = clap::ArgGroup::new("source").required(true).args(["config", "data_dir", "url"]))]
 pub struct Arguments {
     /// The archive to write, or - for standard output.

@@ -1,7 +1,7 @@
 //! Chooses where a tab's history comes from. History holds old secrets, so each source has a check:
 //!
 //! - The files of the console's own server need a session with the scheme `super`.
-//! - An admin port checks the tab's credentials as it does for a restore.
+//! - An admin port checks that the tab's credentials are the superuser's.
 //! - Other files pass through `visibility`, unless the console is a local operator.
 
 use std::sync::Arc;
@@ -27,8 +27,7 @@ const NO_SUPERUSER: &str = "history holds old secrets, and this server has no su
                             DigestAuthenticationProvider.superDigest, or run rookeeper console \
                             --config zoo.cfg on its machine";
 
-const NEEDS_DIGEST: &str = "history holds old secrets; sign in with digest as the superuser, or as \
-                            a user that the ACL of / names with all permissions";
+const NEEDS_DIGEST: &str = "history holds old secrets; sign in with digest as the superuser";
 
 impl Api {
     /// Runs `read` on another thread, with one source after the other until it succeeds.

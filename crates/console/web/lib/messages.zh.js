@@ -77,8 +77,7 @@ export default {
     "请设置 DigestAuthenticationProvider.superDigest，或在该服务器所在的机器上运行 rookeeper console --config zoo.cfg",
   "sign in as the superuser, with the right password": "请使用正确的密码登录为超级用户",
   "history holds old secrets": "历史记录含有以往的敏感数据",
-  "sign in with digest as the superuser, or as a user that the ACL of / names with all permissions":
-    "请通过 digest 登录为超级用户，或在 / 的 ACL 中拥有全部权限的用户",
+  "sign in with digest as the superuser": "请通过 digest 登录为超级用户",
   "some changes are hidden, because an ACL does not let you read them": "部分变更已隐藏，因为 ACL 不允许你读取",
   "an ACL hides a part of this subtree's history from you; sign in, or use rookeeper undo":
     "受 ACL 限制，你无法读取此子树的部分历史；请登录，或使用 rookeeper undo",

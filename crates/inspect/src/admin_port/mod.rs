@@ -189,7 +189,7 @@ pub(crate) fn read_reason(body: impl Read) -> Option<String> {
 fn refusal(status: u16, body: impl Read) -> io::Error {
     let reason = read_reason(body).map(|it| format!(" ({it})")).unwrap_or_default();
     let advice = match status {
-        401 | 403 => "; pass --auth with credentials that have all permissions on /",
+        401 | 403 => "; pass --auth digest:super:PASSWORD",
         404 => "; the URL's path must be admin.commandURL",
         429 => "; wait for admin.rateLimiterIntervalInMS to pass",
         503 => "; check admin.snapshot.enabled, and that the server is serving",

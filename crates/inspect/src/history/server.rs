@@ -13,8 +13,7 @@ use crate::admin_port::{AdminUrl, Download, Stream, read_reason};
 const LINE_BYTES_MAX: u64 = 1 << 30;
 
 /// The end of the error for credentials that the admin port has refused.
-pub const NEEDS_CREDENTIALS: &str = "; history needs the credentials (--auth) of the superuser, or \
-                                     of an identity that the ACL of / names with all permissions";
+pub const NEEDS_CREDENTIALS: &str = "; history needs the credentials (--auth) of the superuser";
 
 /// Adds TLS to a connection, if the URL asks for it.
 pub type Secure = Arc<dyn Fn(TcpStream) -> io::Result<Box<dyn Stream>> + Send + Sync>;

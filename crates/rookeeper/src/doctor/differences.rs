@@ -111,8 +111,8 @@ fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
         ),
         (
             admin.is_some_and(|it| it.restore_enabled) && config.access.super_digest.is_none(),
-            "the admin command restore needs a superuser or a named identity in the ACL of /, and \
-             replaces the data of all members (C-108)",
+            "the admin command restore needs a superuser, which is not set, and replaces the data \
+             of all members (C-108)",
         ),
         (
             config.http.prometheus.is_some(),
@@ -152,13 +152,18 @@ fn refusal_warnings(config: &ServerConfig) -> [(bool, &'static str); 3] {
     ]
 }
 
-fn http_warnings(config: &ServerConfig) -> [(bool, &'static str); 2] {
+fn http_warnings(config: &ServerConfig) -> [(bool, &'static str); 3] {
     [
         (
+            config.http.admin.is_some() && config.access.super_digest.is_none(),
+            "the ACL of / grants no admin command: snapshot (backup --url) needs the right to read \
+             every znode, and shed_connections the superuser; set \
+             DigestAuthenticationProvider.superDigest (C-247)",
+        ),
+        (
             config.http.admin.is_some() && !config.access.policy.required_schemes.is_empty(),
-            "the admin commands snapshot (backup --url) and shed_connections need an identity of \
-             the enforced scheme, the superuser, or an identity that the ACL of / names; the open \
-             commands still show paths and sessions without authentication (C-180)",
+            "the admin command snapshot (backup --url) needs an identity of the enforced scheme, \
+             or the superuser; the open commands show sessions without authentication (C-180)",
         ),
         (
             config.http.console.is_some(),
@@ -205,10 +210,13 @@ mod tests {
             (&["txnLogSizeLimitInKb=1024"], "(C-130)"),
             (&[TLS], "(C-062)"),
             (&[TLS, "ssl.clientHostnameVerification=true"], "(C-062)(C-064)"),
-            (&[admin], "(C-108)"),
-            (&[admin, "admin.restore.enabled=false"], ""),
+            (&[admin], "(C-108)(C-247)"),
+            (&[admin, "admin.restore.enabled=false"], "(C-247)"),
             (&[admin, "DigestAuthenticationProvider.superDigest=super:x"], ""),
-            (&[admin, "enforce.auth.enabled=true\nenforce.auth.schemes=digest"], "(C-108)(C-180)"),
+            (
+                &[admin, "enforce.auth.enabled=true\nenforce.auth.schemes=digest"],
+                "(C-108)(C-247)(C-180)",
+            ),
             (&["rookeeper.consolePort=0"], "(C-181)"),
             (&[prometheus], "(C-119)"),
             (&["audit.enable=true"], "(C-115)"),

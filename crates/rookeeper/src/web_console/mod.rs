@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use command::{CommandError, CommandResult, eprint_line, outln};
-use config::{Scheme, ServerConfig};
+use config::ServerConfig;
 use console::{Console, DEFAULT_PORT, Ensemble, HostFiles, HostStatus, Options, StartError};
 use inspect::history::{Directory, Server};
 use server::{StatusReader, memory_limit_bytes};
@@ -117,9 +117,9 @@ pub(crate) fn reachable(mut address: SocketAddr) -> SocketAddr {
     address
 }
 
-fn local_admin_port(address: SocketAddr, path: &str) -> Option<Server> {
+fn local_admin_port(address: SocketAddr) -> Option<Server> {
     Some(Server {
-        url: format!("http://{}{path}", reachable(address)).parse().ok()?,
+        url: format!("http://{}", reachable(address)).parse().ok()?,
         authorization: "ip".to_owned(),
         secure: Arc::new(|socket| Ok(Box::new(socket))),
     })
@@ -161,10 +161,6 @@ impl HostStatus for Host {
 
 /// How a console reaches the server in its process.
 fn describe_host(config: &ServerConfig, server: &server::Server) -> Ensemble {
-    let admin = config.http.admin.as_ref().zip(server.admin_address());
-    let admin = admin.filter(|(admin, _)| admin.scheme != Scheme::Https);
-    let admin = admin.and_then(|(admin, address)| local_admin_port(address, &admin.command_url));
-
     let console = config.http.console.as_ref();
     let is_development =
         config.access.trusts_loopback() && console.is_some_and(|it| it.is_for_development);
@@ -177,7 +173,6 @@ fn describe_host(config: &ServerConfig, server: &server::Server) -> Ensemble {
 
     Ensemble {
         servers: reachable(server.address()).to_string(),
-        admin_ports: Vec::from_iter(admin),
         directories: Vec::from_iter(is_development.then_some(files)),
         host_status: Some(Box::new(Host(server.status_reader()))),
         host_files: Some(HostFiles { directory, has_superuser }),
@@ -223,7 +218,7 @@ pub(crate) fn start_for_ensemble(
     directories: Vec<Directory>,
     has_java_member: bool,
 ) {
-    let admin_ports = admins.into_iter().filter_map(|it| local_admin_port(it, "")).collect();
+    let admin_ports = admins.into_iter().filter_map(local_admin_port).collect();
     let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
     let ensemble = Ensemble { servers, admin_ports, directories, ..Ensemble::default() };
     let options = Options::on_loopback(port, ensemble, memory_limit_bytes() / 4);

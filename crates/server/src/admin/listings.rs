@@ -1,4 +1,4 @@
-//! The lists of connections, sessions, watches, ephemerals and quotas.
+//! The lists of connections, sessions, watches, ephemerals, quotas and ACLs.
 //!
 //! A list is read in slices: each is copied under a lock, and rendered after its release. A copy of
 //! a whole list of paths could be far larger than the server, because the tree shares prefixes.
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use base::SessionId;
 use node::Replica;
-use tree::{ConnId, PathCursor, QuotaLimits, Tree, WatchCursor};
+use tree::{AclList, ConnId, PathCursor, QuotaLimits, Tree, WatchCursor};
 
 use super::status::StatusCollector;
 use crate::net::connection_handle::ConnectionHandle;
@@ -97,6 +97,11 @@ impl StatusCollector {
             Some(tree.quota(&last).map(|(limits, used)| (last.clone(), limits, used)))
         });
         slices.flatten()
+    }
+
+    /// The distinct ACLs of the znodes.
+    pub(super) fn acls(&self) -> impl Iterator<Item = AclList> {
+        (0..).map_while(|slice| self.driver.shared.replica.read().tree.acl_slice(slice)).flatten()
     }
 
     fn paths(

@@ -13,7 +13,7 @@ use metrics::{
 };
 use node::{ServerCore, ServerMode};
 use storage::{RealDisk, SnapshotFile, valid_snapshots};
-use tree::{AclList, ConnId, SessionTracker};
+use tree::{ConnId, SessionTracker};
 
 use super::environment::Environment;
 use super::views::{
@@ -103,15 +103,6 @@ impl StatusCollector {
     pub(super) fn client_address(&self) -> Option<String> {
         let port = u16::try_from(self.client_port.load(Ordering::Relaxed)).ok()?;
         Some(SocketAddr::new(self.client_ip.unwrap_or([0; 4].into()), port).to_string())
-    }
-
-    /// The ACL of `/`; `None` while the server is not serving, when the tree may be a placeholder.
-    pub(super) fn root_acl(&self) -> Option<AclList> {
-        let state = self.driver.lock();
-        let replica = self.driver.shared.replica.read();
-        let root =
-            replica.tree.node("/").filter(|_| state.engine.core.mode() != ServerMode::Looking);
-        root.map(|root| root.acl().clone())
     }
 
     /// The last zxid and the tree's digest at it, unless digests are disabled.

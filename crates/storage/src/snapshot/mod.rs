@@ -30,8 +30,8 @@ pub(crate) use files::{Candidate, candidates};
 pub use files::{SnapshotFile, valid_snapshots};
 pub use parts::Seen;
 pub use reader::{
-    HasRoom, SnapshotContent, SnapshotEnd, load_snapshot, load_snapshot_within, receive_snapshot,
-    verify_snapshot_stream,
+    HasRoom, SnapshotContent, SnapshotEnd, load_snapshot, load_snapshot_within, read_snapshot_acls,
+    receive_snapshot, verify_snapshot_stream,
 };
 pub(crate) use reader::{load_snapshot_stream, verify_snapshot};
 pub use throttle::{ChunkSynced, SharedDiskThrottle, Throttle, ThrottleStep, Unthrottled};

@@ -167,6 +167,31 @@ pub fn verify_snapshot_stream(
     Ok(SnapshotEnd { zxid, digest: trailer.digest.map(|(_, digest)| digest) })
 }
 
+/// Passes each ACL of `snapshot` to `see`. Reading ends before the znodes, and so verifies no
+/// checksum.
+///
+/// # Errors
+/// See [`load_snapshot`].
+pub fn read_snapshot_acls(
+    input: &mut dyn Read,
+    snapshot: &SnapshotFile,
+    see: &mut dyn FnMut(&[Acl<'static>]),
+) -> Result<(), Error> {
+    let decompressed = CompressedSource::new(input, snapshot.compression)
+        .map_err(|cause| read_error(cause.into(), snapshot, 0))?;
+
+    let mut source = FieldReader::new(decompressed);
+    let read = read_header(&mut source).and_then(|()| {
+        read_tables(&mut source, |_, part| {
+            if let Part::Acl(_, list) = part {
+                see(&list);
+            }
+            Ok(())
+        })
+    });
+    read.map_err(|cause| read_error(cause, snapshot, source.offset()))
+}
+
 fn open(disk: &dyn Disk, snapshot: &SnapshotFile) -> Result<FileSource, Error> {
     let path = &snapshot.path;
     disk.open(path, Access::Read).map(FileSource::new).map_err(Error::io("open", path))
@@ -280,17 +305,7 @@ fn read_body<R: Read>(
     source: &mut FieldReader<R>,
     ahead: &ReadAhead<PartAt>,
 ) -> Result<(), ReadError> {
-    for _ in 0..source.int()? {
-        let session = SessionId(source.long()?);
-        let timeout_ms = source.int()?;
-        send_part(ahead, source, Part::Session(session, timeout_ms))?;
-    }
-
-    for _ in 0..source.int()? {
-        let id = source.long()?;
-        let list = read_acl(source)?;
-        send_part(ahead, source, Part::Acl(id, list))?;
-    }
+    read_tables(source, |source, part| send_part(ahead, source, part))?;
 
     let mut has_more = true;
     while has_more {
@@ -299,6 +314,25 @@ fn read_body<R: Read>(
             has_more = nodes.read(source)?;
         }
         send_part(ahead, source, Part::NodeBatch(nodes))?;
+    }
+    Ok(())
+}
+
+/// Reads the sessions and the ACLs.
+fn read_tables<R: Read>(
+    source: &mut FieldReader<R>,
+    mut consume: impl FnMut(&FieldReader<R>, Part) -> Result<(), ReadError>,
+) -> Result<(), ReadError> {
+    for _ in 0..source.int()? {
+        let session = SessionId(source.long()?);
+        let timeout_ms = source.int()?;
+        consume(source, Part::Session(session, timeout_ms))?;
+    }
+
+    for _ in 0..source.int()? {
+        let id = source.long()?;
+        let list = read_acl(source)?;
+        consume(source, Part::Acl(id, list))?;
     }
     Ok(())
 }

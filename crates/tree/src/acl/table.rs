@@ -10,6 +10,9 @@ use wire::{Acl, Record};
 use crate::acl::permission::is_open;
 use crate::sharded::ShardedMap;
 
+/// The ids that [`AclTable::slice`] reads at once.
+const SLICE_LEN: usize = 1024;
+
 /// A node's access control list, shared by all nodes that have the same one.
 pub type AclList = Arc<[Acl<'static>]>;
 
@@ -127,6 +130,12 @@ impl AclTable {
             Some(Some(entry)) => &entry.list,
             Some(None) | None => &self.open,
         }
+    }
+
+    /// The lists in the slice of ids with this number; `None` after the last slice.
+    pub(crate) fn slice(&self, number: usize) -> Option<Vec<AclList>> {
+        let entries = self.entries.chunks(SLICE_LEN).nth(number)?;
+        Some(entries.iter().flatten().map(|entry| entry.list.clone()).collect())
     }
 
     /// All lists with their snapshot ids.

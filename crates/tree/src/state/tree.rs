@@ -8,12 +8,13 @@
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::ops::Bound;
 
 use base::{SessionId, Zxid};
 use wire::{Acl, Perms, StatPersisted};
 
-use crate::acl::table::{AclId, AclTable};
+use crate::acl::table::{AclId, AclList, AclTable};
 use crate::state::digest::{self, NodeDigest};
 use crate::state::node_ref::NodeRef;
 use crate::state::options::Options;
@@ -205,6 +206,13 @@ impl Tree {
             schemes.extend(list.iter().map(|entry| entry.id.scheme().into()));
         }
         schemes
+    }
+
+    /// The slice of the distinct ACLs with this number, from 0; `None` after the last one. The tree
+    /// may change between two calls.
+    #[must_use]
+    pub fn acl_slice(&self, number: usize) -> Option<Vec<AclList>> {
+        self.acls.slice(number)
     }
 
     /// The number of entries in the longest ACL of this tree.

@@ -22,7 +22,7 @@ use crate::data::history::{Opened, SourceOptions};
 #[command(after_help = "Examples:
   rookeeper history /hello
   rookeeper history /app --recursive --since 1h --config conf/zoo.cfg
-  rookeeper history /app/db --diff --url http://zk1:8080 --auth digest:root:secret
+  rookeeper history /app/db --diff --url http://zk1:8080 --auth digest:super:secret
   rookeeper history /app --recursive --at 10m --archive backup.tar > app.json")]
 pub struct Arguments {
     #[command(flatten)]

@@ -25,7 +25,7 @@ pub(crate) struct SourceOptions {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["data_log_dir", "no_sync"])]
     archive: Option<PathBuf>,
 
-    /// A Rookeeper server's AdminServer. It needs the credentials (--auth) that a restore needs.
+    /// A Rookeeper server's AdminServer. It needs the credentials (--auth) of the superuser.
     #[arg(long, conflicts_with_all = ["data_log_dir", "no_sync"])]
     url: Option<AdminUrl>,
 

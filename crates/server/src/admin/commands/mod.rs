@@ -38,7 +38,7 @@ const NOT_SERVING: &str = "This ZooKeeper instance is not currently serving requ
 
 pub(crate) struct AdminServer {
     config: Admin,
-    authorizer: Authorizer,
+    authorizer: Arc<Authorizer>,
     status: Arc<StatusSlot>,
     snapshots: RateLimiter,
     restores: RateLimiter,
@@ -72,7 +72,7 @@ impl AdminServer {
         // Java's `snapshot` reads the interval as microseconds, and backups rely on that (C-109).
         let snapshots = RateLimiter::new(interval / 1000);
         let restores = RateLimiter::new(interval);
-        AdminServer { config, authorizer, status, snapshots, restores }
+        AdminServer { config, authorizer: Arc::new(authorizer), status, snapshots, restores }
     }
 
     fn readiness(&self) -> Response {
@@ -138,10 +138,7 @@ impl AdminServer {
         }
 
         if let Some(access) = command.access() {
-            let acl = status.root_acl().ok_or_else(|| Refusal::ok(NOT_SERVING))?;
-            self.authorizer.check(request, access, &acl).inspect_err(|refusal| {
-                tracing::warn!(peer = %request.peer, why = refusal.error, "admin command refused");
-            })?;
+            self.authorizer.check(request, access).inspect_err(|it| log_refusal(request, it))?;
         }
 
         match (command.is_post(), request.head.method == Method::POST) {
@@ -225,6 +222,10 @@ impl AdminServer {
         let set = set.map(|(key, value)| (key.as_str(), value.as_str()));
         set.chain(own.filter(|(key, _)| is_property(key))).collect()
     }
+}
+
+fn log_refusal(request: &Request, refusal: &Refusal) {
+    tracing::warn!(peer = %request.peer, why = refusal.error, "admin command refused");
 }
 
 fn health(status: StatusCode, view: &serde_json::Value) -> Response {

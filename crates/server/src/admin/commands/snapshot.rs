@@ -1,16 +1,25 @@
 //! The `snapshot` command: has the disk thread write a snapshot, and sends that file.
+//!
+//! The caller's rights are checked twice. The check of the tree keeps a caller without them from
+//! filling the disk and using up the rate limit. The check of the file decides, because an ACL can
+//! change in between.
 
 use std::fs::File;
+use std::io::Seek;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use base::Zxid;
 use httpd::header::HeaderValue;
 use metrics::Counter;
-use storage::SnapshotFile;
+use storage::{SnapshotFile, read_snapshot_acls};
 use tokio::time::timeout;
+use wire::Id;
 
-use super::AdminServer;
+use super::auth::{Authorizer, refuse_snapshot};
 use super::reply::{Refusal, Reply};
+use super::{AdminServer, log_refusal};
+use crate::admin::lanes::Lane;
 use crate::admin::status::StatusCollector;
 use crate::http::{Body, Request, Response, StatusCode, respond};
 
@@ -20,7 +29,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(3600);
 impl AdminServer {
     pub(super) async fn snapshot(
         &self,
-        status: &StatusCollector,
+        status: &Arc<StatusCollector>,
         request: &Request,
         reply: Reply<'_>,
     ) -> Result<Response, Refusal> {
@@ -28,6 +37,11 @@ impl AdminServer {
             let error = "the command is disabled by admin.snapshot.enabled";
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, error));
         }
+
+        let identities = self.authorizer.identify(request)?;
+        let caller = Caller { authorizer: self.authorizer.clone(), identities };
+        let log = |refusal: &Refusal| log_refusal(request, refusal);
+        caller.clone().check_tree(status.clone()).await.inspect_err(log)?;
 
         let permit = self.snapshots.admit(Instant::now());
         let count = |_: &Refusal| status.driver.metrics.add(Counter::SnapshotRateLimitedCount, 1);
@@ -39,8 +53,7 @@ impl AdminServer {
         let is_streaming =
             request.query("streaming").next().is_none_or(|it| it.eq_ignore_ascii_case("true"));
         let mut response = if is_streaming {
-            let file = File::open(&snapshot.path)
-                .map_err(|error| Refusal::internal(format!("cannot open the snapshot: {error}")))?;
+            let file = caller.open(snapshot.clone()).await.inspect_err(log)?;
             respond(
                 StatusCode::OK,
                 "application/octet-stream",
@@ -57,6 +70,49 @@ impl AdminServer {
         tracing::info!(peer = %request.peer, zxid = %snapshot.zxid, "snapshot taken on request");
         Ok(response)
     }
+}
+
+#[derive(Clone)]
+struct Caller {
+    authorizer: Arc<Authorizer>,
+    identities: Vec<Id<'static>>,
+}
+
+impl Caller {
+    async fn check_tree(self, status: Arc<StatusCollector>) -> Result<(), Refusal> {
+        let Caller { authorizer, identities } = self;
+        if authorizer.skips_acls(&identities) {
+            return Ok(());
+        }
+
+        let may_read = move || status.acls().all(|acl| authorizer.may_read(&identities, &acl));
+        if Lane::Paths.run(may_read).await? { Ok(()) } else { Err(refuse_snapshot()) }
+    }
+
+    /// Opens the snapshot, if the caller may read all of it.
+    async fn open(self, snapshot: SnapshotFile) -> Result<File, Refusal> {
+        let mut file = File::open(&snapshot.path).map_err(cannot_read)?;
+        let Caller { authorizer, identities } = self;
+        if authorizer.skips_acls(&identities) {
+            return Ok(file);
+        }
+
+        let check = move || {
+            let mut may_read = true;
+            read_snapshot_acls(&mut file, &snapshot, &mut |acl| {
+                may_read &= authorizer.may_read(&identities, acl);
+            })
+            .map_err(cannot_read)?;
+
+            file.rewind().map_err(cannot_read)?;
+            if may_read { Ok(file) } else { Err(refuse_snapshot()) }
+        };
+        Lane::Files.run(check).await?
+    }
+}
+
+fn cannot_read(error: impl std::fmt::Display) -> Refusal {
+    Refusal::internal(format!("cannot read the snapshot: {error}"))
 }
 
 async fn take_snapshot(status: &StatusCollector) -> Option<SnapshotFile> {

@@ -120,8 +120,10 @@ impl Command {
     /// The permission that the command needs; `None` if it needs no authentication.
     pub(super) fn access(self) -> Option<Access> {
         match self {
-            Command::Snapshot | Command::ShedConnections => Some(Access::Root),
-            Command::History | Command::Restore => Some(Access::NamedRoot),
+            Command::Snapshot => Some(Access::ReadAll),
+            Command::History | Command::Restore | Command::ShedConnections => {
+                Some(Access::Superuser)
+            }
             _ => None,
         }
     }
