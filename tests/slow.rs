@@ -218,6 +218,7 @@ mod server {
         mod commands;
         pub mod http;
         mod listings;
+        mod names;
         mod ports;
         mod words;
     }

@@ -180,6 +180,18 @@ impl Busiest {
         self.recent_clients.add(&client, (true, 1));
     }
 
+    /// Renames the paths of [`Busiest::into_view`], and adds up those that become equal.
+    pub fn rename_paths(&mut self, rename: impl Fn(String) -> String) {
+        for period in &mut self.paths.0 {
+            for (path, counts) in std::mem::take(period) {
+                let sum = period.entry(rename(path)).or_default();
+                sum.reads += counts.reads;
+                sum.writes += counts.writes;
+                sum.rank += counts.rank;
+            }
+        }
+    }
+
     /// Returns the `limit` busiest keys of each kind.
     pub fn into_view(mut self, limit: usize, now_ms: i64) -> BusiestView {
         self.advance(now_ms);

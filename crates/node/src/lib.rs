@@ -19,6 +19,7 @@
 //! - `sessions/`: ids and timeouts, and the leader's record of owners, leases and moves.
 //! - `failover/`: a member's own lease, and the time between two leaders.
 //! - `replica`, `settings`, `fair_queue`: the [`Replica`], the [`Settings`] and the [`FairQueue`].
+//! - `visibility`: how much of a path a report may show.
 //!
 //! # Locking protocol
 //! The shell owns one read-write lock around the replica. Under the read lock, [`read()`] answers
@@ -39,6 +40,7 @@ extern crate std;
 mod fair_queue;
 mod replica;
 mod settings;
+mod visibility;
 
 mod client;
 mod failover;
@@ -70,4 +72,5 @@ pub use server_core::{Context, Input, ServerCore};
 pub use settings::{
     AuthPolicy, LOCAL_SCHEME, RequestThrottle, SessionAccess, SessionLimits, Settings, WindowLimits,
 };
+pub use visibility::Visibility;
 pub use zab::{self, LogPosition};

@@ -13,6 +13,7 @@ use super::keeper::KeeperOffer;
 use super::reply_tail::ReplyTail;
 use super::slow::SlowRequest;
 use crate::replica::Replica;
+use crate::visibility::Visibility;
 
 /// A completed request, for statistics and the connection's accounting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,6 +143,7 @@ pub trait Monitor {
         _query: &AdminRequest,
         _replica: &Replica,
         _local: &SessionTracker,
+        _visibility: Visibility<'_>,
     ) -> Result<Vec<u8>, ErrorCode> {
         Err(ErrorCode::Unimplemented)
     }

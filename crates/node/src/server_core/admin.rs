@@ -16,6 +16,7 @@ use crate::client::{ClientRequest, ForcedClose, PendingRequest};
 use crate::primary::Caller;
 use crate::replication::{ForwardedRequest, PeerMessage, Role};
 use crate::settings::SessionAccess;
+use crate::visibility::Visibility;
 
 impl ServerCore {
     /// Executes the request at once. Its reply waits for those of earlier requests.
@@ -51,7 +52,10 @@ impl ServerCore {
             }
             Ok(AdminRequest::SwitchPasswords { .. }) => return Err(ErrorCode::NoAuth),
             _ if access == SessionAccess::None => return Err(ErrorCode::NoAuth),
-            Ok(query) => return cx.sink.answer_query(&query, cx.replica, self.sessions.local()),
+            Ok(query) => {
+                let visibility = Visibility::new(&self.settings, identities);
+                return cx.sink.answer_query(&query, cx.replica, self.sessions.local(), visibility);
+            }
             Err(DecodeError::Unknown { .. }) => return Err(ErrorCode::Unimplemented),
             Err(_) => return Err(ErrorCode::MarshallingError),
         };

@@ -116,8 +116,8 @@ fn find(config: &ServerConfig, data: DataFacts) -> Vec<String> {
         ),
         (
             config.http.prometheus.is_some(),
-            "the Prometheus endpoint has no jvm_* series, and shows the busiest paths and client \
-             addresses without authentication (C-119)",
+            "the Prometheus endpoint has no jvm_* series, and shows client addresses, and the \
+             busiest paths that any client can list, without authentication (C-119)",
         ),
         (
             config.audit.is_some(),

@@ -35,7 +35,7 @@ pub(super) fn own_gauges(status: Option<&StatusCollector>) -> Vec<Family> {
 
         let now_ms = status.driver.clock.mono_ms();
         families.extend(status.services.limits.families(now_ms));
-        let view = status.busiest(BUSIEST_EXPORTED);
+        let view = status.busiest(BUSIEST_EXPORTED, status.visibility(&[]));
         families.push(OwnMetric::BusiestPaths.family(by_kind(&view.paths)));
         families.push(OwnMetric::BusiestClients.family(by_kind(&view.clients)));
     }

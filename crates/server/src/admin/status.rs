@@ -11,9 +11,10 @@ use metrics::{
     BusiestView, ConnectionGauges, FileDescriptors, GaugeValues, LeaderGauges, NamespaceQuota,
     QuorumGauges, SessionGauges, TreeGauges, namespace,
 };
-use node::{ServerCore, ServerMode};
+use node::{ServerCore, ServerMode, Visibility};
 use storage::{RealDisk, SnapshotFile, valid_snapshots};
 use tree::{ConnId, SessionTracker};
+use wire::Id;
 
 use super::environment::Environment;
 use super::views::{
@@ -143,10 +144,16 @@ impl StatusCollector {
         self.handles().map(view)
     }
 
+    /// What a reader with these identities may see of a path.
+    pub(super) fn visibility<'s>(&'s self, identities: &'s [Id<'static>]) -> Visibility<'s> {
+        Visibility::new(&self.services.settings, identities)
+    }
+
     /// The `limit` busiest paths, client addresses and sessions.
-    pub(super) fn busiest(&self, limit: usize) -> BusiestView {
+    pub(super) fn busiest(&self, limit: usize, visibility: Visibility<'_>) -> BusiestView {
         // Reads wait for this lock, so the sorting is done on a copy.
-        let busiest = self.services.busiest.lock().clone();
+        let mut busiest = self.services.busiest.lock().clone();
+        busiest.rename_paths(|path| visibility.show(&self.driver.shared.replica.read().tree, path));
         busiest.into_view(limit, self.driver.clock.mono_ms())
     }
 

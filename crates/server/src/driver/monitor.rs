@@ -7,7 +7,7 @@ use metrics::{Counter, CounterSet, Refusal, Summary, namespace};
 use node::zab::MemberAddress;
 use node::{
     Admission, ClientWrite, Completion, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
-    Replica, SlowRequest,
+    Replica, SlowRequest, Visibility,
 };
 use tree::{Change, ConnId, Outcome, SessionTracker, Tree, TtlChanges};
 use wire::admin::AdminRequest;
@@ -118,10 +118,11 @@ impl Monitor for DriverShell<'_> {
         query: &AdminRequest,
         replica: &Replica,
         local: &SessionTracker,
+        visibility: Visibility<'_>,
     ) -> Result<Vec<u8>, ErrorCode> {
         // The answer reads the connections' statistics, which must include this turn's replies.
         self.record_completions();
-        self.encode_answer(query, replica, local)
+        self.encode_answer(query, replica, local, visibility)
     }
 
     fn on_completed(&mut self, conn: ConnId, answered: Completion) {

@@ -2,6 +2,7 @@
 //! clients can hold one lock (C-223).
 
 use formats::finding::{Finding, Kind};
+use node::Visibility;
 use tree::Tree;
 
 /// From this percentage of its range on, a counter is an error. At 100 creates a second, the rest
@@ -14,12 +15,16 @@ const FINDINGS_MAX: usize = 8;
 const REMEDY: &str = "sequential names repeat from 2147483647 on, and two clients can then hold one \
     lock; replace that znode as docs/operations/troubleshooting.md#a-high-sequence-counter says";
 
-pub(crate) fn check(tree: &Tree, hides_paths: bool) -> Vec<Finding> {
+/// Without a `visibility`, the findings have whole paths.
+pub(crate) fn check(tree: &Tree, visibility: Option<Visibility<'_>>) -> Vec<Finding> {
     let mut counters: Vec<_> = tree.high_counters().collect();
     counters.sort_by_key(|(_, counter)| -counter);
 
     let describe = |(path, counter): (&str, i32)| {
-        let znode = if hides_paths { "a znode that the server's log names" } else { path };
+        let znode = match visibility.and_then(|it| it.cut(tree, path)) {
+            Some(cut) => format!("{cut} (the server's log has the whole path)"),
+            None => path.to_owned(),
+        };
         let percent = i64::from(counter) * 100 / i64::from(i32::MAX);
         let kind =
             if percent >= EXHAUSTED_PERCENT { Kind::CounterExhausted } else { Kind::CounterHigh };

@@ -23,6 +23,7 @@ mod state;
 use std::sync::Arc;
 
 use formats::finding::{Finding, Kind};
+use node::Visibility;
 use parking_lot::Mutex;
 use storage::DiskSpace;
 
@@ -40,8 +41,6 @@ pub(crate) struct Health {
     driver: Arc<Driver>,
     services: Arc<Services>,
     disk: DiskCheck,
-    /// True if clients must authenticate, so that a report, which anyone can read, names no znode.
-    hides_paths: bool,
     /// What the last [`Health::check_files`] has found.
     of_files: Mutex<Vec<Finding>>,
     /// The space on the disks of the snapshots and of the log, as that check has found it.
@@ -58,16 +57,15 @@ impl Health {
             driver,
             services,
             disk: DiskCheck::new(config),
-            hides_paths: !config.access.policy.required_schemes.is_empty(),
             of_files: Mutex::default(),
             disk_space: Mutex::default(),
             logged: Mutex::default(),
         }
     }
 
-    /// The findings, for the report and the metrics.
+    /// The findings, for the report and the metrics, which need no login.
     pub(crate) fn findings(&self) -> Vec<Finding> {
-        self.collect(self.hides_paths)
+        self.collect(Some(Visibility::new(&self.services.settings, &[])))
     }
 
     /// The space on the disks of the snapshots and of the log, at the last check.
@@ -75,10 +73,10 @@ impl Health {
         *self.disk_space.lock()
     }
 
-    fn collect(&self, hides_paths: bool) -> Vec<Finding> {
+    fn collect(&self, visibility: Option<Visibility<'_>>) -> Vec<Finding> {
         let mut findings = state::check(&self.driver, &self.services);
         findings.extend(self.of_files.lock().iter().cloned());
-        findings.extend(counters::check(&self.driver.shared.replica.read().tree, hides_paths));
+        findings.extend(counters::check(&self.driver.shared.replica.read().tree, visibility));
 
         if let Some(links) = &self.driver.links {
             findings.extend(peers::check(links, &self.services.tls.peers, &self.own_trust.lock()));
@@ -98,7 +96,7 @@ impl Health {
         let mut logged = self.logged.lock();
         self.check_files();
 
-        let findings = self.collect(false);
+        let findings = self.collect(None);
         monitor::log_changes(&logged, &findings);
         *logged = findings;
     }

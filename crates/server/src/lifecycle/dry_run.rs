@@ -119,7 +119,7 @@ impl DryRun {
         let disk = DiskCheck::new(config);
         let mut findings = disk.check_space(directory, TreeSize::of(tree), false);
         findings.extend(disk.check_permissions());
-        findings.extend(counters::check(tree, false));
+        findings.extend(counters::check(tree, None));
         findings.extend(auth_gaps::find(config, tree));
         findings.extend(
             quarantine

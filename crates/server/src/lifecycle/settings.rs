@@ -196,7 +196,9 @@ pub(super) fn connection_context(
     let throttle = ConnectionThrottle::new(config.connection_throttle, driver.clock.mono_ms());
     let throttle = throttle.into();
     let busiest = driver.busiest.clone();
+    let settings = Arc::new(settings);
     let services = Arc::new(Services {
+        settings: settings.clone(),
         tls,
         limits,
         throttle,
@@ -213,7 +215,7 @@ pub(super) fn connection_context(
             None | Some(LocalSessions::Disabled) => ConnectKind::New,
             Some(_) => ConnectKind::NewLocal,
         },
-        settings: Arc::new(settings),
+        settings,
         sasl: config.access.sasl.login.as_ref().map(|login| login.server.clone()),
         status: Arc::new(StatusCollector {
             driver: driver.clone(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use metrics::Busiest;
+use node::Settings;
 use parking_lot::Mutex;
 
 use super::client_limits::ClientLimits;
@@ -12,6 +13,7 @@ use super::throttle::ConnectionThrottle;
 use super::tls::ServerTls;
 
 pub(crate) struct Services {
+    pub(crate) settings: Arc<Settings>,
     pub(crate) tls: ServerTls,
     pub(crate) limits: Arc<ClientLimits>,
     pub(crate) throttle: Mutex<ConnectionThrottle>,

@@ -24,6 +24,27 @@ impl Tree {
     pub(crate) fn node_ref(&self, id: NodeId) -> NodeRef<'_> {
         NodeRef { tree: self, id, node: self.store.node(id) }
     }
+
+    /// The topmost ancestor of `path` that is missing, or whose ACL `accepts` rejects. It is a
+    /// prefix of `path`, which is empty for the root.
+    pub fn first_closed_ancestor<'p>(
+        &self,
+        path: &'p str,
+        accepts: impl Fn(&AclList) -> bool,
+    ) -> Option<&'p str> {
+        let ancestors: Vec<_> = path.match_indices('/').map(|(end, _)| &path[..end]).collect();
+
+        // A lookup of each ancestor would take time in the square of the path's length.
+        let (existing, missing) =
+            ancestors.split_at(ancestors.partition_point(|it| self.store.find(it).is_some()));
+        let deepest = existing.last().and_then(|it| self.store.find(it));
+        let parent =
+            |id: &NodeId| (*id != NodeId::ROOT).then(|| self.store.node(*id).links().parent);
+
+        let upward = core::iter::successors(deepest, parent).zip(existing.iter().rev());
+        let closed = upward.filter(|(id, _)| !accepts(self.node_ref(*id).acl())).last();
+        closed.map(|(_, ancestor)| ancestor).or(missing.first()).copied()
+    }
 }
 
 impl<'t> NodeRef<'t> {

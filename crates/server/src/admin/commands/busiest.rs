@@ -2,6 +2,7 @@
 //! and sessions with the most requests.
 
 use metrics::Rates;
+use node::Visibility;
 use serde::Serialize;
 
 use super::reply::{Refusal, Reply};
@@ -37,6 +38,7 @@ enum Key {
 
 pub(super) fn busiest(
     status: &StatusCollector,
+    visibility: Visibility<'_>,
     request: &Request,
     reply: Reply<'_>,
 ) -> Result<Response, Refusal> {
@@ -46,7 +48,7 @@ pub(super) fn busiest(
             Refusal::new(StatusCode::BAD_REQUEST, format!("limit must be from 1 to {LIMIT_MAX}"))
         })?;
 
-    let view = status.busiest(limit);
+    let view = status.busiest(limit, visibility);
     Ok(reply.show(Lists {
         window_ms: view.window_ms,
         paths: rows(view.paths, |path| Key::Path { path }),

@@ -1,17 +1,18 @@
 //! The JSON of the commands about clients: `connections`, `dump` and the watch lists.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
 use base::SessionId;
+use node::Visibility;
 use serde::{Serialize, Serializer};
 use wire::OpCode;
 
 use super::reply::Refusal;
 use crate::admin::four_letter::JavaAddress;
-use crate::admin::listings::PathsBySession;
 use crate::admin::status::StatusCollector;
-use crate::admin::views::{ClientView, DumpView, Sessions};
+use crate::admin::views::{ClientView, Mode, Sessions};
 use crate::memory::MemoryBudget;
 
 #[derive(Serialize)]
@@ -94,15 +95,19 @@ struct Dump<Paths> {
     session_id_to_ephemeral_paths: Paths,
 }
 
-pub(super) fn dump(view: DumpView, ephemerals: PathsBySession<'_>) -> impl Serialize {
-    let sets = match view.sessions {
+pub(super) fn dump(
+    status: &StatusCollector,
+    mode: Mode,
+    visibility: Visibility<'_>,
+) -> impl Serialize {
+    let sets = match status.dump(mode).sessions {
         Sessions::ByExpiry(sets) => sets.sets,
         Sessions::Known(_) => Vec::new(),
     };
     let sets = sets.iter().map(|it| (it.expires_ms, it.members.iter().map(|it| it.0.0).collect()));
     Dump {
         expiry_time_to_session_ids: sets.collect(),
-        session_id_to_ephemeral_paths: by_session(ephemerals),
+        session_id_to_ephemeral_paths: by_session(status, visibility, status.ephemerals()),
     }
 }
 
@@ -119,22 +124,49 @@ pub(super) fn check_watch_count(status: &StatusCollector) -> Result<(), Refusal>
     Ok(())
 }
 
-pub(super) fn watches_by_session(status: &StatusCollector) -> impl Serialize {
-    BTreeMap::from([("session_id_to_watched_paths", by_session(status.watches_by_session()))])
+pub(super) fn watches_by_session(
+    status: &StatusCollector,
+    visibility: Visibility<'_>,
+) -> impl Serialize {
+    let paths = by_session(status, visibility, status.watches_by_session());
+    BTreeMap::from([("session_id_to_watched_paths", paths)])
 }
 
-pub(super) fn watches_by_path(status: &StatusCollector) -> impl Serialize {
-    let numbers = |ids: Vec<SessionId>| ids.into_iter().map(|id| id.0).collect::<Vec<_>>();
-    let paths = status.watches_by_path().map(move |(path, ids)| (path, numbers(ids)));
-    BTreeMap::from([("path_to_session_ids", LazyMap(RefCell::new(paths)))])
+/// Paths that are cut come last, because those that become equal must share one key.
+pub(super) fn watches_by_path(
+    status: &StatusCollector,
+    visibility: Visibility<'_>,
+) -> impl Serialize {
+    let mut watches = status.watches_by_path().fuse();
+    let mut merged = BTreeMap::<String, BTreeSet<i64>>::new();
+    let mut key_bytes = 0;
+
+    let entries = iter::from_fn(move || {
+        // With more keys than that, the response fails for its length.
+        while key_bytes <= MemoryBudget::ANSWER.bytes()
+            && let Some((path, sessions)) = watches.next()
+        {
+            let ids = sessions.into_iter().map(|id| id.0);
+            let Some(cut) = visibility.cut(&status.driver.shared.replica.read().tree, &path) else {
+                return Some((path, Vec::from_iter(ids)));
+            };
+            key_bytes += if merged.contains_key(&cut) { 0 } else { cut.len() };
+            merged.entry(cut).or_default().extend(ids);
+        }
+        merged.pop_first().map(|(path, ids)| (path, Vec::from_iter(ids)))
+    });
+    BTreeMap::from([("path_to_session_ids", LazyMap(RefCell::new(entries)))])
 }
 
 fn by_session(
+    status: &StatusCollector,
+    visibility: Visibility<'_>,
     sessions: impl Iterator<Item = (SessionId, impl Iterator<Item = String>)>,
 ) -> impl Serialize {
-    LazyMap(RefCell::new(
-        sessions.map(|(id, paths)| (id.0.to_string(), LazyList(RefCell::new(paths)))),
-    ))
+    let show = move |path: String| visibility.show(&status.driver.shared.replica.read().tree, path);
+    let entries = sessions
+        .map(move |(id, paths)| (id.0.to_string(), LazyList(RefCell::new(paths.map(show)))));
+    LazyMap(RefCell::new(entries))
 }
 
 /// An array whose items are produced while it is serialized, which can happen once.

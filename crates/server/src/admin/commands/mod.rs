@@ -21,7 +21,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use node::Visibility;
 use serde_json::json;
+use wire::Id;
 
 pub(crate) use self::auth::Authorizer;
 pub use self::auth::fuzz_admission;
@@ -98,6 +100,9 @@ impl AdminServer {
             Err(refusal) => return Reply(name).refuse(&refusal),
         };
 
+        // Where a login is optional, it only shows more of the paths.
+        let identities = self.authorizer.identify(request).unwrap_or_default();
+
         let reply = Reply(primary);
         let result = match (command, mode) {
             (Command::Snapshot, _) => self.snapshot(status, request, reply).await,
@@ -107,7 +112,9 @@ impl AdminServer {
             (Command::Environment, _) => Ok(reply
                 .show(status.environment.entries().iter().cloned().collect::<BTreeMap<_, _>>())),
             (Command::SystemProperties, _) => Ok(reply.show(self.system_properties(status))),
-            (Command::Busiest, _) => busiest::busiest(status, request, reply),
+            (Command::Busiest, _) => {
+                busiest::busiest(status, status.visibility(&identities), request, reply)
+            }
             (Command::GetTraceMask, _) => Ok(trace_mask(status, reply)),
             (Command::SetTraceMask, _) => set_trace_mask(status, request, reply),
             (Command::ZabState, _) => Ok(reply.show(ensemble::zab_state(status, mode))),
@@ -115,7 +122,9 @@ impl AdminServer {
                 let text = self.config.disclosed.file.as_ref().filter(|_| mode == Mode::Standalone);
                 Ok(reply.show(json!({"initial_configuration": text})))
             }
-            (_, Some(mode)) => Self::query_in_lane(command, status.clone(), mode, reply).await,
+            (_, Some(mode)) => {
+                Self::query_in_lane(command, status.clone(), mode, identities, reply).await
+            }
             (_, None) => Err(Refusal::internal(NOT_SERVING)),
         };
 
@@ -152,12 +161,14 @@ impl AdminServer {
         command: Command,
         status: Arc<StatusCollector>,
         mode: Mode,
+        identities: Vec<Id<'static>>,
         reply: Reply<'static>,
     ) -> Result<Response, Refusal> {
         if command == Command::WatchSummary {
             status.wait_for_reclaim().await;
         }
-        let query = move || Self::query(command, &status, mode, reply);
+        let query =
+            move || Self::query(command, &status, mode, status.visibility(&identities), reply);
         match command.lane() {
             Some(lane) => lane.run(query).await?,
             None => query(),
@@ -169,13 +180,14 @@ impl AdminServer {
         command: Command,
         status: &StatusCollector,
         mode: Mode,
+        visibility: Visibility<'_>,
         reply: Reply<'_>,
     ) -> Result<Response, Refusal> {
         Ok(match command {
             Command::Configuration => reply.show(status.conf()),
             Command::Connections => reply.show(clients::connections(status, true)),
             Command::Dirs => reply.show(status.sizes()),
-            Command::Dump => reply.show(clients::dump(status.dump(mode), status.ephemerals())),
+            Command::Dump => reply.show(clients::dump(status, mode, visibility)),
             Command::Hash => reply.show(server::digests(status)),
             Command::IsReadOnly => reply.show(json!({"read_only": mode == Mode::ReadOnly})),
             Command::LastSnapshot => reply.show(server::last_snapshot(status)),
@@ -190,11 +202,11 @@ impl AdminServer {
             Command::WatchSummary => reply.show(status.watch_summary()),
             Command::Watches => {
                 clients::check_watch_count(status)?;
-                reply.show(clients::watches_by_session(status))
+                reply.show(clients::watches_by_session(status, visibility))
             }
             Command::WatchesByPath => {
                 clients::check_watch_count(status)?;
-                reply.show(clients::watches_by_path(status))
+                reply.show(clients::watches_by_path(status, visibility))
             }
             Command::Ruok => reply.show(()),
             Command::ConnectionStatReset => {

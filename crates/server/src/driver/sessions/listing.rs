@@ -4,7 +4,7 @@
 use std::ops::Bound::Included;
 
 use base::{ServerId, SessionId};
-use node::Replica;
+use node::{Replica, Visibility};
 use tree::{PathCursor, SessionTracker};
 use wire::admin::{AdminRequest, SessionDetail, SessionInfo, SessionPage, Traffic};
 use wire::{ErrorCode, Record, Text};
@@ -24,6 +24,7 @@ struct Listing<'l> {
     shell: &'l DriverShell<'l>,
     replica: &'l Replica,
     local: &'l SessionTracker,
+    visibility: Visibility<'l>,
 }
 
 impl DriverShell<'_> {
@@ -32,8 +33,9 @@ impl DriverShell<'_> {
         query: &AdminRequest,
         replica: &Replica,
         local: &SessionTracker,
+        visibility: Visibility<'_>,
     ) -> Result<Vec<u8>, ErrorCode> {
-        let listing = Listing { shell: self, replica, local };
+        let listing = Listing { shell: self, replica, local, visibility };
 
         let mut out = Vec::new();
         match *query {
@@ -42,7 +44,10 @@ impl DriverShell<'_> {
                 listing.detail(session).ok_or(ErrorCode::NoNode)?.write(&mut out);
             }
             AdminRequest::BusiestPaths {} => {
-                let paths = self.driver.busiest.lock().recent_paths(PATHS_MAX, self.now.mono_ms);
+                let mut paths =
+                    self.driver.busiest.lock().recent_paths(PATHS_MAX, self.now.mono_ms);
+                // The client adds up the rates of equal paths.
+                paths.iter_mut().for_each(|rate| listing.cut(&mut rate.path));
                 paths.write(&mut out);
             }
             AdminRequest::BusiestAddresses {} => {
@@ -79,10 +84,18 @@ impl Listing<'_> {
 
         let client = self.shell.sessions.get(session).and_then(Entry::connection);
         let watched = |conn| watches.with(|watches| first_paths(watches.paths_of(tree, conn)));
-        let watches = client.map(|client| watched(client.state.id)).unwrap_or_default();
+        let mut watches = client.map(|client| watched(client.state.id)).unwrap_or_default();
 
-        let ephemerals = first_paths(tree.next_ephemerals(session, &mut PathCursor::default()));
+        let mut ephemerals = first_paths(tree.next_ephemerals(session, &mut PathCursor::default()));
+
+        watches.iter_mut().chain(&mut ephemerals).for_each(|path| self.cut(path));
         Some(SessionDetail { info, ephemerals, watches })
+    }
+
+    fn cut(&self, path: &mut Text<'_>) {
+        if let Some(cut) = self.visibility.cut(&self.replica.tree, path) {
+            *path = cut.into();
+        }
     }
 
     /// Returns `None` unless the session is alive.
