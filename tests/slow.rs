@@ -167,6 +167,7 @@ mod library {
 mod security {
     mod audit;
     mod file_modes;
+    mod initial_owner;
     mod loopback;
     mod newest_release;
     mod observer_master;

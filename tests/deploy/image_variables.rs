@@ -7,12 +7,16 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::Command;
 
-use harness::{Runner, workspace};
+use harness::client::{Session, create_body};
+use harness::{Runner, assert_soon, four_letter_word, ports, workspace};
 use server::config::Properties;
+use wire::{CreateMode, ErrorCode, OpCode};
 use yaml_rust2::YamlLoader;
 
 const SCRIPTS: &str = "usr/local/lib/rookeeper";
 const ANONYMOUS: &str = "ALLOW_ANONYMOUS_LOGIN=yes";
+const AUTH: &str = "ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=a ZOO_SERVER_PASSWORDS=s3cr3t \
+                    ZOO_CLIENT_USER=a ZOO_CLIENT_PASSWORD=s3cr3t";
 const PASSWORD: &str = r#" s3cr3t "a" 'b' \c * $d; & é "#;
 
 /// A root filesystem. In variables, files and results, `@` stands for its path.
@@ -94,6 +98,16 @@ impl Start {
             assert_eq!(self.config.get(key).map_or("", String::as_str), value, "{key}");
         }
         self
+    }
+
+    /// The users that the flags for the initial ACLs name.
+    fn owners(&self) -> Vec<&str> {
+        let flags = self.environment.split('\'');
+        flags.filter_map(|it| it.strip_prefix("-Dzookeeper.rookeeper.initialOwner=")).collect()
+    }
+
+    fn variable(&self, name: &str) -> Option<&str> {
+        self.environment.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='))
     }
 
     #[track_caller]
@@ -253,7 +267,7 @@ fn passwords_reach_private_files_unchanged() {
     for file in fs::read_dir(root.path(conf)).unwrap() {
         assert_eq!(file.unwrap().metadata().unwrap().permissions().mode() & 0o077, 0);
     }
-    assert_eq!(root.read("data/initial-acls.pending"), "b\n");
+    assert_eq!(started.owners(), ["b"]);
 }
 
 #[test]
@@ -284,6 +298,7 @@ fn invalid_variables_are_refused_before_zoo_cfg_is_written() {
         (&format!("{auth} ZOO_SERVER_USERS=a,b"), "has 2 users, but"),
         (&format!("{auth} ZOO_SERVER_PASSWORDS=${{s3cr3t}}"), "a JAAS file cannot hold"),
         (&format!("{auth} ZOO_CLIENT_USER=a ZOO_CLIENT_PASSWORD=*"), "cannot set the initial ACLs"),
+        (&format!("{auth} ZOO_MY_ID=2"), "initial ACLs: ZOO_CLIENT_USER is not set"),
         (&format!("{auth} JVMFLAGS=-Djava.security.auth.login.config=a"), "name a JAAS file"),
     ] {
         let root = Root::new(&[("two", "2"), ("lines", "s3cr3t\nb=c")]);
@@ -380,7 +395,7 @@ fn generated_files_that_no_server_has_used_are_written_again() {
 }
 
 #[test]
-fn a_second_pass_replaces_the_credentials_and_the_acl_record_of_the_first() {
+fn a_second_pass_replaces_the_credentials_and_the_owner_of_the_first() {
     let root = Root::new(&[]);
     let variables = split(
         "ZOO_STANDALONE_ENABLED=true ZOO_LOG_LEVEL=warn ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=a
@@ -388,7 +403,7 @@ fn a_second_pass_replaces_the_credentials_and_the_acl_record_of_the_first() {
     );
     let started = root.start_wrapper(&variables, SECOND_MEMBER, "bitnami.sh");
     assert!(!started.expect(&[]).log.contains("warning"), "{}", started.log);
-    assert!(!root.path("data/initial-acls.pending").exists());
+    assert_eq!(started.owners(), ["a"]);
     assert_eq!(started.environment.matches("zoo_jaas.conf").count(), 1);
 }
 
@@ -417,24 +432,73 @@ fn initial_acls_name_an_account_of_a_mounted_jaas_file() {
     for (jaas, variables, code, message, user) in [
         (client("a"), stale, 2, "zoo_jaas.conf has no account u", None),
         (client("u"), "", 2, "zoo_jaas.conf has no account u", None),
-        (client("a"), "ZOO_ENABLE_QUORUM_AUTH=yes", 0, "", Some("a\n")),
-        (client("a"), "ZOO_CLIENT_USER=b ZOO_SERVER_USERS=u", 0, "used as it is", Some("b\n")),
+        (client("a"), "ZOO_ENABLE_QUORUM_AUTH=yes", 0, "", Some("a")),
+        (client("a"), "ZOO_CLIENT_USER=b ZOO_SERVER_USERS=u", 0, "used as it is", Some("b")),
         (server.into(), "", 0, "the initial ACLs stay open", None),
     ] {
         let root = Root::new(&[(file, &jaas)]);
         let started = root.start(&split(&format!("ZOO_ENABLE_AUTH=yes {variables}")));
         started.expect_log(code, message);
-        let record = fs::read_to_string(root.path("data/initial-acls.pending")).ok();
-        assert_eq!(record.as_deref(), user, "{variables}");
+        assert_eq!(started.owners(), Vec::from_iter(user), "{variables}");
         assert_eq!(started.environment.contains(&format!("login.config=@/{file}")), code == 0);
         assert_eq!(root.read(file), jaas);
     }
 }
 
 #[test]
+fn an_ensemble_founded_without_server_1_accepts_no_anonymous_write() -> anyhow::Result<()> {
+    let first_port = ports::free(9);
+    let port = |id: u16, index: u16| first_port + 3 * (id - 1) + index;
+    let line = |id| {
+        format!("server.{id}=127.0.0.1:{}:{};127.0.0.1:{}", port(id, 1), port(id, 2), port(id, 0))
+    };
+    let servers = format!("ZOO_SERVERS={}", [1, 2, 3].map(line).join(" "));
+
+    let start_member = |id: u16| {
+        let root = Root::new(&[]);
+        let variables = format!("{AUTH} ZOO_MY_ID={id} ZOO_ADMINSERVER_ENABLED=false");
+        let started = root.start(&[&split(&variables)[..], &[&servers]].concat());
+        let variable =
+            |name| started.expect(&[]).variable(name).unwrap().replace('@', &root.prefix());
+
+        let mut server = Runner::rookeeper();
+        server.env("JAVA_TOOL_OPTIONS", variable("JAVA_TOOL_OPTIONS"));
+        server.args(["server", &format!("{}/zoo.cfg", variable("ZOOCFGDIR"))]);
+        anyhow::Ok((server.start()?, root))
+    };
+    let _members = [start_member(2)?, start_member(3)?];
+
+    for id in [2, 3] {
+        let address = ([127, 0, 0, 1], port(id, 0)).into();
+        assert_soon("the member serves", || {
+            four_letter_word(address, "srvr").is_ok_and(|reply| reply.contains("Mode: "))
+        });
+
+        let mut session = Session::open(address, 30_000)?;
+        for path in ["/a", "/zookeeper/a", "/zookeeper/quota/a"] {
+            let create = create_body(path, None, CreateMode::Persistent);
+            assert_eq!(session.call(OpCode::Create, &create)?.header.err, ErrorCode::NoAuth.code());
+        }
+
+        let mut owner = Runner::rookeeper();
+        owner.env("ROOKEEPER_SASL_PASSWORD", "s3cr3t");
+        owner.args([
+            "create",
+            "--sasl-user",
+            "a",
+            "--server",
+            &address.to_string(),
+            &format!("/{id}"),
+        ]);
+        owner.run().expect_exit(0);
+    }
+    Ok(())
+}
+
+#[test]
 fn a_security_variable_keeps_the_admin_server_on_loopback() {
-    let auth = "ZOO_MY_ID=2 ZOO_ENABLE_AUTH=yes ZOO_SERVER_USERS=a ZOO_SERVER_PASSWORDS=s3cr3t";
-    start(&split(auth)).expect(&["initLimit=5", "admin.serverAddress=127.0.0.1"]);
+    let auth = format!("ZOO_MY_ID=2 {AUTH}");
+    start(&split(&auth)).expect(&["initLimit=5", "admin.serverAddress=127.0.0.1"]);
     start(&split(&format!("{auth} ZOO_ADMIN_SERVER_ADDRESS=::")))
         .expect(&["admin.serverAddress=::"]);
 }

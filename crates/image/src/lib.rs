@@ -29,9 +29,6 @@ const SCRIPTS: &str = "/usr/local/lib/rookeeper";
 /// The folder in the data directory for generated files, if their usual place is read-only.
 const FALLBACK_CONF: &str = "container-conf";
 
-/// The file in the data directory that names the user of the initial ACLs, until they are set.
-const ACLS_PENDING: &str = "initial-acls.pending";
-
 /// The JAAS file beside `zoo.cfg`.
 const JAAS_FILE: &str = "zoo_jaas.conf";
 

@@ -70,6 +70,8 @@ pub struct AuthPolicy {
     pub allow_sasl_failure: bool,
     /// What a client on a loopback address may do with the sessions of others.
     pub loopback_access: SessionAccess,
+    /// The SASL user to whom the primary restricts the built-in znodes of a new tree.
+    pub initial_owner: Option<String>,
 }
 
 /// What a client may do with the sessions of others.

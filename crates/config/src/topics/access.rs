@@ -3,7 +3,7 @@
 use std::fmt;
 
 use node::{AuthPolicy, SessionAccess};
-use tree::DigestAlgorithm;
+use tree::{Authenticator, DigestAlgorithm};
 
 use super::prelude::*;
 use super::sasl::{ALLOW_FAILED, ClientSasl, REQUIRE_SASL};
@@ -27,6 +27,10 @@ topic! { "Authentication";
     ENFORCE: Strict = property("enforce.auth.enabled").strict();
     /// Schemes for `enforce.auth.enabled`, separated by commas. Each needs a provider.
     ENFORCED_SCHEMES: Raw = property("enforce.auth.schemes").raw("list", "none");
+    /// SASL user to whom a new tree's `/`, `/zookeeper` and `/zookeeper/quota` are restricted,
+    /// before any client can write. Set it on every voter. It has no effect once `/` has had a
+    /// child or another ACL.
+    INITIAL_OWNER: Raw = property("rookeeper.initialOwner").raw("id", "none");
     /// What clients on a loopback address may do with [all
     /// sessions](../operations/client-limits.md#sessions). The superuser may always list and close
     /// them.
@@ -91,7 +95,9 @@ impl Access {
         access.sasl.warn_if_unusable(settings, required_schemes.iter().any(|it| it == "sasl"));
 
         let loopback_access = loopback_access(settings, &access)?;
-        access.policy = AuthPolicy { required_schemes, allow_sasl_failure, loopback_access };
+        let initial_owner = initial_owner(settings, &access.sasl)?;
+        access.policy =
+            AuthPolicy { required_schemes, allow_sasl_failure, loopback_access, initial_owner };
         Ok(access)
     }
 
@@ -118,6 +124,21 @@ fn loopback_access(settings: &Settings, access: &Access) -> Result<SessionAccess
             "close" => Ok(SessionAccess::Close),
             _ => Err(setting.invalid("write none, list or close")),
         },
+    }
+}
+
+/// An id that no ACL can hold is an error, because the tree would stay open.
+fn initial_owner(settings: &Settings, sasl: &ClientSasl) -> Result<Option<String>, ConfigError> {
+    let Some(setting) = settings.get(&INITIAL_OWNER) else { return Ok(None) };
+    let schemes = Authenticator { sasl: sasl.scheme.clone(), ..Authenticator::default() };
+
+    if !schemes.supports("sasl") {
+        let provider = format!("{PROVIDER_PACKAGE}SASLAuthenticationProvider");
+        Err(setting.invalid(format!("it needs authProvider.sasl={provider}")))
+    } else if setting.value.is_empty() || !schemes.is_valid_id("sasl", &setting.value) {
+        Err(setting.invalid("write a SASL user or a Kerberos principal"))
+    } else {
+        Ok(Some(setting.value))
     }
 }
 

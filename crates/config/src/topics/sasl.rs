@@ -168,6 +168,8 @@ mod tests {
             ),
             ("sessionRequireClientSASLAuth=true", "\"sasl\" has no provider"),
             ("sessionRequireClientSASLAuth=", "write true or false"),
+            ("rookeeper.initialOwner=app", "it needs authProvider.sasl="),
+            (&format!("{PROVIDER}rookeeper.initialOwner=a@b@c"), "write a SASL user"),
             ("enforce.auth.enabled=yes", "write true or false"),
             ("enforce.auth.enabled=true", "list the schemes"),
             ("enforce.auth.enabled=true\nenforce.auth.schemes=", "\"\" has no provider"),

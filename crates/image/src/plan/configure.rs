@@ -52,15 +52,13 @@ pub(super) fn configure(context: &Context<'_>, layout: &Layout, starts_server: b
         provisional::write(context, &path, &settings.render(dynamic_file), true, starts_server);
     }
 
-    if logins.plan_acls(context, data_dir, &id)? && starts_server {
-        context.add(Action::SetInitialAcls(path.clone()));
-    }
+    let owner = logins.select_owner(context, data_dir)?;
     if starts_server {
         context.remove(&provisional::record_of(&path));
         context.remove(&provisional::record_of(&format!("{data_dir}/myid")));
     }
 
-    exports::export_properties(context, layout, jaas_file.as_deref());
+    exports::export_properties(context, layout, jaas_file.as_deref(), owner);
     if layout.reads_confluent {
         exports::export_kafka_flags(context, starts_server);
     }

@@ -33,8 +33,6 @@ pub(crate) enum Action {
     HandOver(String, User),
     /// Sets or removes a variable of the command.
     Export(&'static str, Option<String>),
-    /// Starts the process that sets the initial ACLs of the server with this `zoo.cfg`.
-    SetInitialAcls(String),
     /// Runs the entry point again as another user, instead of the command.
     Restart(User, Switch),
 }

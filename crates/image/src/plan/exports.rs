@@ -13,7 +13,14 @@ use crate::JAAS_FILE;
 /// A `java.env` may replace `JVMFLAGS`, and leaves this variable alone.
 const PROPERTIES: &str = "JAVA_TOOL_OPTIONS";
 
-pub(super) fn export_properties(context: &Context<'_>, layout: &Layout, jaas_file: Option<&str>) {
+const OWNER_FLAG: &str = "-Dzookeeper.rookeeper.initialOwner=";
+
+pub(super) fn export_properties(
+    context: &Context<'_>,
+    layout: &Layout,
+    jaas_file: Option<&str>,
+    owner: Option<&str>,
+) {
     let mut inherited = context.variables.join(&[PROPERTIES]);
     let mut flags = Vec::new();
     // The name of a pod may resolve long after its start.
@@ -44,6 +51,13 @@ pub(super) fn export_properties(context: &Context<'_>, layout: &Layout, jaas_fil
         }
         flags.push(format!("'{flag}{file}'"));
     }
+
+    // The variables of an earlier pass may have named another user.
+    if let Some(earlier) = inherited.split('\'').skip(1).find(|it| it.starts_with(OWNER_FLAG)) {
+        inherited = inherited.replace(&format!("'{earlier}'"), "");
+        context.export(PROPERTIES, inherited.trim());
+    }
+    flags.extend(owner.map(|user| format!("'{OWNER_FLAG}{user}'")));
 
     if !flags.is_empty() {
         context.export(PROPERTIES, format!("{} {inherited}", flags.join(" ")).trim_end());

@@ -5,7 +5,7 @@ use sasl::Jaas;
 use super::catalog::is_key;
 use super::context::{Action, Context, GENERATED};
 use super::variables::Variables;
-use crate::{ACLS_PENDING, JAAS_FILE, Result};
+use crate::{JAAS_FILE, Result};
 
 pub(super) const CLIENT_SWITCH: &str = "ZOO_ENABLE_AUTH";
 pub(super) const QUORUM_SWITCH: &str = "ZOO_ENABLE_QUORUM_AUTH";
@@ -152,40 +152,31 @@ impl Logins {
         self.mounted.clone()
     }
 
-    /// On the first start of server 1, records that the initial ACLs are to be set, and returns
-    /// true. The record outlives a container that stops before there is a quorum.
-    pub(super) fn plan_acls(
+    /// Returns the user of the initial ACLs. Whichever member leads first sets them, so no member
+    /// without data may start with an unusable one.
+    pub(super) fn select_owner(
         &self,
         context: &Context<'_>,
         data_dir: &str,
-        id: &str,
-    ) -> Result<bool> {
-        let record = format!("{data_dir}/{ACLS_PENDING}");
-        let is_first =
-            id == "1" && (!context.host.has_data(data_dir) || context.host.exists(&record));
+    ) -> Result<Option<&str>> {
+        let is_new = !context.host.has_data(data_dir);
         let refuse = |problem: &str| Err(format!("cannot set the initial ACLs: {problem}"));
         match (&self.client_problem, &self.acl_user) {
-            (Some(problem), _) if is_first => return refuse(problem),
+            (Some(problem), _) if is_new => return refuse(problem),
             (Some(problem), _) => {
                 context.warn(format!("{problem}; zkCli.sh may be unable to log in"))
             }
-            _ if !is_first || !context.variables.is_on(CLIENT_SWITCH) => {}
+            // The JVM flag that names the user is in single quotes.
+            (None, Some(user)) if !user.contains('\'') => return Ok(Some(user)),
+            _ if !is_new || !context.variables.is_on(CLIENT_SWITCH) => {}
+            (None, Some(user)) => return refuse(&format!("the user {user} has an apostrophe")),
             (None, None) => context.warn(format!(
                 "the initial ACLs stay open: ZOO_CLIENT_USER is not set, and {} has no username \
                  in section Client",
                 self.mounted.as_deref().unwrap_or(JAAS_FILE)
             )),
-            (None, Some(user)) if user.contains([':', ',']) => {
-                return refuse(&format!("the user {user} has a colon or a comma"));
-            }
-            (None, Some(user)) => {
-                context.write_private(record, format!("{user}\n"));
-                return Ok(true);
-            }
         }
-
-        context.remove(&record);
-        Ok(false)
+        Ok(None)
     }
 }
 

@@ -96,7 +96,7 @@ pub(super) fn run_cub(arguments: &[String]) -> Result<ExitCode> {
         let port = if server.contains(':') && !server.ends_with(']') { "" } else { ":2181" };
         let reply =
             request("srvr", &format!("{server}{port}"), REQUEST_TIMEOUT).unwrap_or_default();
-        matches!(judge(&reply, Level::Serving, false), Some(Ok(_)))
+        matches!(judge(&reply, Level::Ready), Some(Ok(_)))
     };
     let is_ready = poll(seconds, BACKOFF, || list_servers(servers).iter().any(is_serving));
     Ok(report(is_ready, &format!("no server of {servers} serves clients after {seconds} seconds")))

@@ -10,7 +10,7 @@ use std::process::{Command, ExitCode};
 use platform::file::{create_dirs, replace, sync_dir};
 
 use super::system::System;
-use super::{environment, exec, initial_acls, log, lossy};
+use super::{environment, exec, log, lossy};
 use crate::host::{Host, User};
 use crate::plan::{Action, plan};
 use crate::{Result, parent};
@@ -62,7 +62,6 @@ pub(super) fn apply(system: &System<'_>, action: &Action, command: &mut Command)
         Action::HandOver(path, user) => hand_over(path, *user),
         Action::Export(name, Some(value)) => _ = command.env(name, value),
         Action::Export(name, None) => _ = command.env_remove(name),
-        Action::SetInitialAcls(config) => initial_acls::spawn(system, config)?,
         Action::Restart(..) => {}
     }
     Ok(())

@@ -11,23 +11,21 @@ use formats::text::decode_lossy;
 use super::server::Server;
 use super::system::System;
 use super::{exec, variable};
+use crate::Result;
 use crate::host::Host;
 use crate::zoo_cfg::ZooCfg;
-use crate::{ACLS_PENDING, Result};
 
 const DEFAULT_TIMEOUT_SECONDS: u32 = 5;
 const REPLY_BYTES_MAX: usize = 64 * 1024;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd)]
 pub(super) enum Level {
-    /// The server responds, even without a quorum. If it serves, its initial ACLs are set.
+    /// The server responds, even without a quorum.
     Alive,
     /// It has also loaded its data, as Java has when it answers the `ruok` of Bitnami's check.
     Loaded,
-    /// It serves clients, and its initial ACLs are set.
+    /// It serves clients.
     Ready,
-    /// It serves clients, whatever its ACLs are.
-    Serving,
 }
 
 pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
@@ -39,8 +37,7 @@ pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
         "" => check(system, Level::Alive),
         "--loaded" => check(system, Level::Loaded),
         "--ready" => check(system, Level::Ready),
-        "--serving" => check(system, Level::Serving),
-        _ => Err("usage: healthcheck.sh [--loaded | --ready | --serving]".into()),
+        _ => Err("usage: healthcheck.sh [--loaded | --ready]".into()),
     };
 
     let code = if result.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE };
@@ -49,7 +46,7 @@ pub(super) fn run(system: &System<'_>, words: &[String]) -> ExitCode {
     code
 }
 
-pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
+fn check(system: &System<'_>, level: Level) -> Result<String> {
     let file = variable("ZOO_HC_TIMEOUT_FILE").and_then(|path| system.read(&path));
     let limit = file.map(|bytes| decode_lossy(&bytes)).or(variable("ZOO_HC_TIMEOUT"));
     let seconds = match limit.and_then(|it| it.trim().parse().ok()) {
@@ -83,7 +80,7 @@ pub(super) fn check(system: &System<'_>, level: Level) -> Result<String> {
         (output_of(system.program("rookeeper").args(words).stderr(io::stderr())), address)
     };
 
-    let verdict = judge(&reply, level, system.exists(&config.in_data_dir(ACLS_PENDING)));
+    let verdict = judge(&reply, level);
     verdict.unwrap_or_else(|| Err(format!("no reply from {address} within {seconds} seconds")))
 }
 
@@ -112,11 +109,8 @@ pub(super) fn output_of(command: &mut Command) -> String {
 }
 
 /// Returns `None` if the text is not a server's reply.
-pub(super) fn judge(reply: &str, level: Level, are_acls_pending: bool) -> Option<Result<String>> {
+pub(super) fn judge(reply: &str, level: Level) -> Option<Result<String>> {
     Some(match Mode::of_reply(reply) {
-        Some(_) if are_acls_pending && level != Level::Serving => {
-            Err("the initial ACLs are not set yet".into())
-        }
         Some(mode) => Ok(format!("Mode: {}", mode.name())),
         None if !reply.contains("not currently serving") => return None,
         None if level <= Level::Loaded => Ok("running, but not serving".into()),
@@ -151,15 +145,12 @@ mod tests {
     fn each_level_accepts_its_states() {
         let serving = "Zxid: 0x1\nMode: leader\n";
         let looking = "This ZooKeeper instance is not currently serving requests\n";
-        for (reply, are_acls_pending, expected) in [
-            (serving, false, [true, true, true]),
-            (serving, true, [false, false, true]),
-            (looking, true, [true, false, false]),
-            ("", false, [false, false, false]),
-        ] {
-            let passes = |level| matches!(judge(reply, level, are_acls_pending), Some(Ok(_)));
+        for (reply, expected) in
+            [(serving, [true, true, true]), (looking, [true, true, false]), ("", [false; 3])]
+        {
+            let passes = |level| matches!(judge(reply, level), Some(Ok(_)));
             assert_eq!(
-                [Level::Alive, Level::Ready, Level::Serving].map(passes),
+                [Level::Alive, Level::Loaded, Level::Ready].map(passes),
                 expected,
                 "{reply}"
             );

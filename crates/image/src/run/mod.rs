@@ -4,7 +4,6 @@ mod chart;
 mod confluent;
 mod entrypoint;
 mod health;
-mod initial_acls;
 mod keytool;
 mod server;
 mod server_flags;
@@ -44,7 +43,6 @@ enum Program {
     Chart,
     Entrypoint,
     Healthcheck,
-    InitialAcls,
     Keytool,
     Wrap,
 }
@@ -64,7 +62,6 @@ pub fn run(Arguments { program, scripts, words }: &Arguments) -> ExitCode {
         Program::Chart => Ok(chart::run(&system, words)),
         Program::Entrypoint => entrypoint::run(&system, words),
         Program::Healthcheck => Ok(health::run(&system, &lossy(words))),
-        Program::InitialAcls => initial_acls::run(&system, &lossy(words).concat()),
         Program::Keytool => Ok(keytool::run(&lossy(words))),
         Program::Wrap => wrappers::run(&system, words),
     };

@@ -5,10 +5,10 @@ use std::process::{Command, ExitCode};
 
 use super::server::{Server, add_login};
 use super::system::System;
-use super::{confluent, exec, initial_acls, lossy, variable};
+use super::{confluent, exec, lossy, variable};
+use crate::Result;
 use crate::host::Host;
 use crate::zoo_cfg::ZooCfg;
-use crate::{ACLS_PENDING, Result};
 
 /// The first word is the name under which the script was called.
 pub(super) fn run(system: &System<'_>, words: &[OsString]) -> Result<ExitCode> {
@@ -42,10 +42,6 @@ fn run_script(system: &System<'_>, name: &str, arguments: &[OsString]) -> Result
     let path = format!("{dir}/zoo.cfg");
     if let Some(config) = ZooCfg::read(system, &path) {
         add_login(system, &mut command, &dir, &config);
-        let starts = arguments.first().is_some_and(|it| it == "start" || it == "start-foreground");
-        if name == "zkServer.sh" && starts && system.exists(&config.in_data_dir(ACLS_PENDING)) {
-            initial_acls::spawn(system, &path)?;
-        }
     }
 
     Ok(exec(command.arg(format!("{root}/opt/rookeeper/libexec/{name}")).args(arguments)))

@@ -6,6 +6,7 @@
 //! - A request is checked against the overlay: the tree plus all transactions not yet applied.
 
 mod closing;
+mod initial_acls;
 mod pending;
 mod reaper;
 
@@ -58,7 +59,7 @@ impl Preparer {
     pub(crate) fn new(settings: &Settings, tree: &Tree, last_zxid: Zxid, now: Now) -> Preparer {
         assert!(last_zxid >= tree.last_zxid(), "zxids after {last_zxid} are already applied");
 
-        Preparer {
+        let mut preparer = Preparer {
             rules: settings.rules.clone(),
             overlay: Overlay::new(tree),
             last_zxid,
@@ -67,7 +68,12 @@ impl Preparer {
             closing: ClosingSessions::resume(tree),
             reaper: Reaper::new(settings, now),
             last_reaped: Zxid::ZERO,
+        };
+
+        if let Some(owner) = &settings.auth_policy.initial_owner {
+            preparer.prepare_initial_acls(tree, now, owner);
         }
+        preparer
     }
 
     pub(crate) fn last_zxid(&self) -> Zxid {

@@ -199,7 +199,8 @@ impl Authenticator {
     }
 
     /// True if `id` is well-formed for an ACL entry of `scheme`.
-    pub(crate) fn is_valid_id(&self, scheme: &str, id: &str) -> bool {
+    #[must_use]
+    pub fn is_valid_id(&self, scheme: &str, id: &str) -> bool {
         match scheme {
             "ip" => IpRange::parse(id).is_some(),
             "digest" => self.digest.is_some() && java_split_len(id) == 2,

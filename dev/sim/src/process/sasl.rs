@@ -27,6 +27,7 @@ impl SaslPolicy {
             required_schemes: Vec::from_iter((self == Self::Required).then(|| "sasl".into())),
             // Enforcement must override this.
             allow_sasl_failure: self != Self::Optional,
+            initial_owner: None,
         }
     }
 }
