@@ -132,6 +132,23 @@ fn tls_quorum_dials_no_misnamed_member_by_default() -> Result<()> {
     ensemble.wait_for_write(1)
 }
 
+/// Server 3 would win each election among equal histories, and no member could connect to it.
+#[test]
+fn tls_quorum_elects_no_misnamed_member() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", LOCALHOST)?;
+    pki.issue("misnamed", "ca", "subjectAltName=DNS:elsewhere.test")?;
+    let mut ensemble = start(&pki, &vec![Kind::rookeeper(); 3], "sslQuorum=true")?;
+    ensemble.kill(&[1, 2])?;
+
+    let store = format!("ssl.quorum.keyStore.location={}", pki.path("misnamed.pem").display());
+    respawn(&mut ensemble[3], &store)?;
+    ensemble.respawn(&[1, 2])?;
+
+    wait_for_log(&ensemble[1], "refused on the election port: certificate")?;
+    ensemble.wait_for_write(1)
+}
+
 /// With TLS 1.3, a member learns of the refusal only after its own handshake has ended.
 #[test]
 fn tls_quorum_a_member_logs_that_its_certificate_is_refused() -> Result<()> {

@@ -146,6 +146,9 @@ impl ElectionPort {
             return self.deliver(initiator, Inbound::CallbackRequest(caller, claimed));
         }
 
+        let listed = directory.endpoints(initiator, |peer| peer.election_port);
+        directory.tls.check_caller(&transport, listed.iter().map(|it| it.host.name()))?;
+
         let visitor = Visitor { server: initiator, caller, transport, received: rest };
         if let Some(ground) = gate.admit_at_once(visitor.claim(None)) {
             return self.deliver(initiator, Inbound::Established(visitor.into_call(ground)));

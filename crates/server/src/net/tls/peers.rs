@@ -61,6 +61,28 @@ impl PeerTls {
         }
     }
 
+    /// Refuses a calling member that this one would refuse to dial at any of its `hosts`. It could
+    /// win every election, although no member can follow it.
+    pub(crate) fn check_caller<'h>(
+        &self,
+        transport: &Transport,
+        hosts: impl Iterator<Item = &'h str>,
+    ) -> io::Result<()> {
+        // Outside FIPS mode, the check needs lookups. A store for one side has another certificate.
+        let settings = self.dialing().map(|endpoint| endpoint.context.settings());
+        let settings = settings
+            .filter(|it| it.checks_server_name() && it.fips_mode && it.client_key_store.is_none());
+        let info = transport.tls().and_then(TlsStream::peer_certificate);
+        let Some((settings, info)) = settings.zip(info.filter(|it| it.allows_server)) else {
+            return Ok(());
+        };
+
+        let results = hosts.map(|host| NameCheck::of_server(settings, host, None).verify(&info));
+        results.reduce(Result::or).unwrap_or(Ok(())).map_err(|cause| {
+            io::Error::other(format!("certificate {:?} refused: {cause}", info.subject))
+        })
+    }
+
     /// The stores with which this member dials the others, unless it does that in plaintext.
     pub(crate) fn dialing(&self) -> Option<&Arc<TlsEndpoint>> {
         self.endpoint.as_ref().filter(|_| self.dials_tls)
