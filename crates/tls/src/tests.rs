@@ -215,7 +215,7 @@ fn names_are_checked_as_the_settings_select() {
     assert_refused(handshake(&strict, &lax, "other"), "not for 127.0.0.1 or other");
     let no_dns = side(Purpose::Quorum, "fips-mode=false ssl.quorum.allowReverseDnsLookup=false");
     assert_refused(handshake(&lax, &no_dns, "localhost"), "not for 127.0.0.1");
-    assert!(strict.context.may_block() && !lax.context.may_block());
+    assert!(lax.context.may_block() && !no_dns.context.may_block());
 }
 
 #[test]
