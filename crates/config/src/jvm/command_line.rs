@@ -1,5 +1,6 @@
 //! Parses the arguments of `rookeeper server` and the variables of the JVM and its start scripts.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
@@ -63,6 +64,8 @@ pub struct CommandLine {
     pub agents: Vec<Agent>,
     /// The agents in variables such as `KAFKA_OPTS`.
     pub foreign_agents: Vec<Agent>,
+    /// Those of the variables that name a file of options which cannot be read.
+    pub foreign_unreadable: BTreeSet<&'static str>,
 }
 
 /// Where a JVM gets options from, apart from its arguments.
@@ -120,15 +123,14 @@ impl CommandLine {
         Ok(line)
     }
 
-    /// Records the flags of a variable that takes no effect. Its files may be another program's, so
-    /// one that cannot be read is no error.
+    /// Records the flags of a variable that takes no effect. A file that cannot be read stops
+    /// only a server, because a command may share the variable with a broker.
     fn parse_foreign(&mut self, name: &'static str, sources: JvmSources<'_>) {
         let place = Place { origin: Origin::Variable(name), has_operands: false, depth: 0 };
         let mut flags = Self::default();
         for word in split_words(&(sources.variable)(name).unwrap_or_default(), QUOTES) {
             if flags.parse_words(&[word], &place, sources).is_err() {
-                let text = "a file of options cannot be read, so its settings are not checked";
-                self.notices.push(Notice::warning(format!("{name}: {text}")));
+                self.foreign_unreadable.insert(name);
             }
         }
 

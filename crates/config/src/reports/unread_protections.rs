@@ -32,7 +32,8 @@ pub(crate) fn unread_protections(
     let describe = |(_, Setting { key, value, origin }): (_, &Setting)| {
         format!("{origin} has {key}={}", disclose(key, value, true))
     };
-    missing.map(describe).collect()
+    let describe_file = |name| format!("{name} names a file of options that cannot be read");
+    missing.map(describe).chain(line.foreign_unreadable.iter().map(describe_file)).collect()
 }
 
 struct Comparison<'a> {
@@ -63,7 +64,7 @@ impl Comparison<'_> {
         self.lacks_access_rule(key, value)
     }
 
-    /// A JAAS file is the server's if it has its section. A broker's may be in another container.
+    /// A JAAS file is the server's if it has its section. One that cannot be read may have it.
     fn lacks_login(&self) -> bool {
         let properties = |name: &str| {
             let setting = self.foreign.property(name).or_else(|| self.own.property(name));
@@ -73,7 +74,7 @@ impl Comparison<'_> {
         let has_section = |jaas: Jaas| jaas.section(&section).is_some();
 
         self.config.access.sasl.login.is_none()
-            && Jaas::from_properties(&properties).ok().flatten().is_some_and(has_section)
+            && Jaas::from_properties(&properties).map_or(true, |it| it.is_some_and(has_section))
     }
 
     fn lacks_access_rule(&self, key: &str, value: &str) -> bool {
@@ -183,6 +184,9 @@ mod tests {
             ("", "-Zenforce.auth.enabled=true"),
             ("", &format!("-ZauthProvider.1={SASL}")),
             ("", "-Zaudit.enable=true"),
+            ("", "@/gone"),
+            ("", "-XX:VMOptionsFile=/gone"),
+            ("", "-Djava.security.auth.login.config=/gone"),
             ("", "-ZDigestAuthenticationProvider.enabled=false"),
             ("admin.serverPort=9", "-Zadmin.enableServer=false"),
             ("admin.serverPort=9", "-Zadmin.serverAddress=127.0.0.1"),
@@ -198,16 +202,13 @@ mod tests {
     #[test]
     fn flags_of_a_client_or_in_effect_do_not() {
         let client = "-Zclient.secure=true -Zssl.keyStore.location=/c -Zssl.keyStore.password=p \
-                      -Zssl.crl=true -Zsasl.client=true -Djava.security.auth.login.config=/gone";
+                      -Zssl.crl=true -Zsasl.client=true";
         let enforced =
             format!("authProvider.a={SASL} enforce.auth.enabled=true enforce.auth.schemes=sasl");
         for (lines, flags) in [
             ("", client),
             (TLS, client),
-            (
-                "",
-                "-Z4lw.commands.whitelist=ruok -ZsnapCount=9 -ZrequireClientAuthScheme=sasl @/gone",
-            ),
+            ("", "-Z4lw.commands.whitelist=ruok -ZsnapCount=9 -ZrequireClientAuthScheme=sasl"),
             ("", "-Zadmin.enableServer=false -Zadmin.serverAddress=127.0.0.1"),
             ("", "-ZsessionRequireClientSASLAuth=false -Zssl.quorum.crl=true"),
             ("audit.enable=false", "-Zaudit.enable=true"),
