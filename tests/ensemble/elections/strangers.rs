@@ -10,7 +10,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use anyhow::{Context, Result, ensure};
 use base::{ServerId, Zxid};
 use harness::client::encoded;
-use harness::ensemble::{Change, Ensemble, Id, TIMEOUT};
+use harness::ensemble::{Change, Ensemble, Id, Operator, TIMEOUT};
 use harness::network::Network;
 use harness::{JAVA, Kind, Server, Settings, load, ours, wait_until};
 use wire::{EXTENSIONS, LEARNER_DATA, LearnerData, LearnerInfo, PacketKind, QuorumPacket};
@@ -180,14 +180,18 @@ fn a_member_at_a_new_address_is_admitted_with_the_secret_and_waits_without_it() 
     let mut ensemble = start(disabled)?;
     let elsewhere = lines_with_3_elsewhere(&ensemble);
 
+    // Nobody could follow it there, so server 1 gets the longer history.
+    ensemble.kill(&[3])?;
+    write_through(&ensemble, &[1])?;
+
     // Its vote counts, because server 1 has no quorum without it.
     ensemble.kill(&[2])?;
     ensemble.launch(3, &Kind::under_test(), &elsewhere)?;
     let written = write_through(&ensemble, &[3])?;
-    ensemble.respawn(&[2])?;
-    assert_present(&ensemble, &[2], &written)?;
 
     wipe(&mut ensemble, 3)?;
+    ensemble.respawn(&[2])?;
+    assert_present(&ensemble, &[2], &written)?;
     ensemble.respawn(&[3])?;
     wait_until_refused(&ensemble[3], "lacks the ensemble's secret")?;
 
@@ -195,6 +199,57 @@ fn a_member_at_a_new_address_is_admitted_with_the_secret_and_waits_without_it() 
     assert_present(&ensemble, &[3], &written)?;
     assert_eq!(ensemble[3].four_letter("ruok")?, "imok");
     Ok(())
+}
+
+/// The others would have to call it back at its old address.
+#[test]
+fn the_lowest_id_at_a_new_address_is_admitted_with_the_secret_and_is_not_ready_without_it()
+-> Result<()> {
+    let mut ensemble = start(disabled)?;
+    let elsewhere = [vec![line_at(&ensemble, 1, 99)], lines(&ensemble, &[2, 3])].concat();
+    ensemble.kill(&[1])?;
+    let written = write_through(&ensemble, &[2])?;
+
+    ensemble.launch(1, &Kind::under_test(), &elsewhere)?;
+    assert_present(&ensemble, &[1], &written)?;
+
+    wipe(&mut ensemble, 1)?;
+    ensemble.respawn(&[1])?;
+    wait_until("the server is refused", TIMEOUT, || {
+        ensure!(ensemble[1].four_letter("ruok").ok().as_deref() != Some("imok"), "it is ready");
+        Ok(ensemble[1].four_letter("srvrcause").is_ok_and(|it| it.contains("kept-out")))
+    })
+}
+
+/// With one member down, the rollout would go on to the last copy.
+#[test]
+fn an_empty_member_is_not_ready_beside_data_without_a_leader() -> Result<()> {
+    let mut ensemble = start(disabled)?;
+    ensemble.kill(&[2])?;
+    wipe(&mut ensemble, 3)?;
+    ensemble.wait_until_not_serving(&[1])?;
+
+    ensemble.launch(3, &Kind::under_test(), &lines_with_3_elsewhere(&ensemble))?;
+    ensemble[1].wait_for_log("refuses server 3")?;
+
+    ensure!(ensemble[3].four_letter("ruok")?.contains("not currently serving"));
+    Ok(())
+}
+
+/// The members do not list it, so they show it no pass.
+#[test]
+fn cluster_add_adds_the_lowest_id() -> Result<()> {
+    const OLD: [Id; 3] = [2, 3, 4];
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
+    launch(&mut ensemble, &OLD, &OLD)?;
+    let written = write_through(&ensemble, &OLD)?;
+    launch(&mut ensemble, &[1], &[1, 2, 3, 4])?;
+
+    let add = format!("add --wait 50 {}", line_at(&ensemble, 1, 11));
+    Operator::new(ensemble.addrs(&[2])).expect(&add, 0, "is now")?;
+
+    ensure!(!ensemble[1].log().contains("refuses server"), "{}", ensemble[1].log());
+    assert_present(&ensemble, &[1], &written)
 }
 
 /// Sends the first packet of a Java follower with id 3, with these further bytes. Returns whether the

@@ -1,7 +1,7 @@
 //! Whom this server has refused, and whether a leader has admitted it. The tasks in `quorum` write
 //! this, and the findings and `ruok` read it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -21,8 +21,10 @@ type CallerKey = (ServerId, IpAddr);
 
 #[derive(Default)]
 pub(crate) struct AdmissionState {
-    /// True once another server has shown that the ensemble has a leader.
-    has_seen_leader: AtomicBool,
+    /// True once another server has shown a leader or data.
+    has_seen_ensemble: AtomicBool,
+    /// The members that have voted or were absent, at any time since the start.
+    asked: Mutex<BTreeSet<ServerId>>,
     /// True once this process has led, or a leader has admitted it.
     was_admitted: AtomicBool,
     /// The last refusal of this server, with its sender and time.
@@ -31,8 +33,12 @@ pub(crate) struct AdmissionState {
 }
 
 impl AdmissionState {
-    pub(crate) fn record_leader_seen(&self) {
-        self.has_seen_leader.store(true, Ordering::Relaxed);
+    pub(crate) fn record_ensemble_seen(&self) {
+        self.has_seen_ensemble.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn record_asked(&self, member: ServerId) {
+        self.asked.lock().insert(member);
     }
 
     pub(crate) fn record_own_admission(&self) {
@@ -41,7 +47,7 @@ impl AdmissionState {
     }
 
     pub(crate) fn record_own_refusal(&self, by: ServerId, refusal: PeerRefusal) {
-        self.record_leader_seen();
+        self.record_ensemble_seen();
         *self.own_refusal.lock() = Some((by, refusal, Instant::now()));
     }
 
@@ -49,9 +55,12 @@ impl AdmissionState {
         self.was_admitted.load(Ordering::Relaxed)
     }
 
-    /// True if the ensemble has had a leader, and none has admitted this process yet.
-    pub(crate) fn is_awaited(&self) -> bool {
-        self.has_seen_leader.load(Ordering::Relaxed) && !self.was_admitted()
+    /// True if no leader has admitted this process yet, and the ensemble may exist. That is unknown
+    /// until each of the `other_voters` has been asked.
+    pub(crate) fn is_awaited(&self, mut other_voters: impl Iterator<Item = ServerId>) -> bool {
+        // A vote is recorded before its sender counts as asked, so this order leaves no gap.
+        let is_unknown = other_voters.any(|voter| !self.asked.lock().contains(&voter));
+        !self.was_admitted() && (is_unknown || self.has_seen_ensemble.load(Ordering::Relaxed))
     }
 
     /// The server that has recently refused this one, and why.
@@ -81,6 +90,22 @@ impl AdmissionState {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_server_is_a_founder_only_once_it_has_asked_every_voter() {
+        let state = AdmissionState::default();
+        let is_awaited = || state.is_awaited([ServerId(2), ServerId(3)].into_iter());
+
+        state.record_asked(ServerId(2));
+        assert!(is_awaited());
+        state.record_asked(ServerId(3));
+        assert!(!is_awaited());
+
+        state.record_ensemble_seen();
+        assert!(is_awaited());
+        state.record_own_admission();
+        assert!(!is_awaited());
+    }
 
     #[test]
     fn few_refusals_are_kept_and_an_admission_ends_one() {

@@ -230,7 +230,12 @@ impl Driver {
     /// True for an empty member that no leader of its ensemble has admitted yet. It is no copy of
     /// the data, so a rollout must not go on to the next member.
     pub(crate) fn awaits_admission(&self) -> bool {
-        self.links.as_ref().is_some_and(|links| links.admission.is_awaited())
+        let Some(links) = &self.links else { return false };
+        let view = links.view();
+        let members = view.members().map(|(server, _)| server);
+        let other_voters = members.filter(|server| *server != links.me && view.is_voter(*server));
+
+        links.admission.is_awaited(other_voters)
             && self.shared.replica.read().tree.last_zxid() <= base::Zxid::ZERO
     }
 

@@ -9,13 +9,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use base::ServerId;
+use base::{ServerId, Zxid};
 use bytes::{Buf, BytesMut};
 use engine::{Caller, Contest, Ground};
 use node::zab::{IdentityReport, Input, Membership, Notification, State};
 use node::{PeerInput, WrongProtocol, decode_notification, encode_notification};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 use wire::{
     ElectionGreeting, ElectionNotification, Frames, Limits, NOTIFICATION_BYTES_MAX, Pass,
     begin_frame, end_frame,
@@ -41,6 +41,9 @@ const TCP_USER_TIMEOUT_MS: u32 = 10_000;
 
 /// A callback request that arrives this soon after a connection was made predates that connection.
 const CALLBACK_RACE_WINDOW: Duration = Duration::from_millis(100);
+
+/// How long a server waits for a callback, before it votes on the connection that has requested it.
+const CALLBACK_WAIT: Duration = Duration::from_secs(1);
 
 /// A connection that ends sooner doubles the backoff. A proxy in front of a dead member accepts
 /// each connection and closes it.
@@ -83,12 +86,19 @@ pub(super) struct LinkContext {
 }
 
 impl LinkContext {
-    /// Records that the ensemble has a leader, if the vote shows that.
-    pub(super) fn record_leader_in(&self, vote: &ElectionNotification) {
+    /// Records that the ensemble exists, if the vote shows a leader or data.
+    pub(super) fn record_ensemble_in(&self, vote: &ElectionNotification) {
         if let Some(links) = &self.driver.links
-            && decode_notification(vote).state != State::Looking
+            && (claims_data(vote) || decode_notification(vote).state != State::Looking)
         {
-            links.admission.record_leader_seen();
+            links.admission.record_ensemble_seen();
+        }
+    }
+
+    /// Records that `peer` has voted, or has turned out to be absent.
+    fn record_asked(&self, peer: ServerId) {
+        if let Some(links) = self.driver.links.as_ref().filter(|_| self.directory.is_listed(peer)) {
+            links.admission.record_asked(peer);
         }
     }
 
@@ -101,19 +111,10 @@ impl LinkContext {
     }
 }
 
-/// Keeps a callback request open until the peer closes it. A Java peer still writes after the TLS
-/// handshake, and would fail on a closed socket before it reads the greeting.
-async fn linger(
-    transport: Transport,
-    peer: ServerId,
-    failure: Rc<LastFailure>,
-    context: Rc<LinkContext>,
-) {
-    if let Ok(Err(error)) = timeout(WRITE_TIMEOUT, transport.read_more(&mut BytesMut::new())).await
-    {
-        failure.log(peer, &error);
-        context.probe_if_refused(peer, &error);
-    }
+/// True if the sender of the vote has data, or may have once it has loaded its files.
+pub(super) fn claims_data(vote: &ElectionNotification) -> bool {
+    let report = vote.identity.as_deref().and_then(|text| text.parse::<IdentityReport>().ok());
+    vote.zxid > Zxid::ZERO || report.is_some_and(|it| it.has_data || it.is_loading)
 }
 
 /// The last failure of a connection with one peer that was logged. A vote from the peer clears it.
@@ -147,10 +148,11 @@ pub(super) struct ElectionLink {
     claimed: Vec<Endpoint>,
     /// The last connect error that was logged.
     unreachable: Option<String>,
-    failure: Rc<LastFailure>,
+    failure: LastFailure,
     /// The delay before the last redial.
     backoff: Duration,
-    /// The server that has opened the last inbound connection that was kept.
+    /// The server that has opened the last inbound connection that was kept, or that was dialed at
+    /// its line.
     caller: Option<Caller>,
     /// Why the server of the current or the last connection is admitted.
     ground: Ground,
@@ -211,7 +213,7 @@ impl ElectionLink {
             view,
             claimed: Vec::new(),
             unreachable: None,
-            failure: Rc::default(),
+            failure: LastFailure::default(),
             backoff: Duration::ZERO,
             caller: None,
             ground: Ground::Unchecked,
@@ -252,21 +254,33 @@ impl ElectionLink {
 
     async fn handle_inbound(&mut self, call: Inbound) -> Option<Connection> {
         match call {
-            Inbound::Established(Call { caller, transport, received, ground }) => {
-                self.caller = Some(caller);
-                self.ground = ground;
-                // The name may resolve only now that the peer runs, and may fail later, so cache
-                // its addresses.
-                for endpoint in self.listed_endpoints() {
-                    endpoint.host.refresh();
-                }
-                Some((transport, received))
-            }
+            Inbound::Established(call) => Some(self.keep(call)),
             Inbound::CallbackRequest(_, claimed) => {
                 self.claimed = claimed;
                 self.connect().await
             }
         }
+    }
+
+    fn keep(&mut self, Call { caller, transport, received, ground }: Call) -> Connection {
+        self.caller = Some(caller);
+        self.ground = ground;
+
+        // The name may resolve only now that the peer runs, and may fail later, so cache its
+        // addresses.
+        for endpoint in self.listed_endpoints() {
+            endpoint.host.refresh();
+        }
+        (transport, received)
+    }
+
+    /// Keeps a connection that this server has made to an address of the peer's line.
+    fn keep_dialed(&mut self, connection: Connection) -> Connection {
+        let directory = &self.context.directory;
+        let listed = directory.election_addresses(self.peer);
+        self.caller = identify(&connection.0, self.peer, listed, directory).ok();
+        self.ground = Ground::Address;
+        connection
     }
 
     /// Connects to the peer. The connection is kept if this server has the greater id; otherwise
@@ -286,22 +300,12 @@ impl ElectionLink {
                     tracing::info!(server = self.peer.0, "peer reachable again");
                 }
 
-                if self.context.me > self.peer && listed.contains(&endpoint) {
-                    self.ground = Ground::Address;
-                    return Some(connection);
+                match (self.context.me > self.peer, listed.contains(&endpoint)) {
+                    (true, true) => Some(self.keep_dialed(connection)),
+                    (true, false) => self.check_claimed(connection, &endpoint),
+                    (false, true) => self.wait_for_callback(connection).await,
+                    (false, false) => None,
                 }
-                if self.context.me > self.peer {
-                    return self.check_claimed(connection, &endpoint);
-                }
-                if connection.0.tls().is_some() {
-                    tokio::task::spawn_local(linger(
-                        connection.0,
-                        self.peer,
-                        self.failure.clone(),
-                        self.context.clone(),
-                    ));
-                }
-                None
             }
             Err(error) => {
                 self.context.probe_if_refused(self.peer, &error);
@@ -317,10 +321,37 @@ impl ElectionLink {
                 }
 
                 self.unreachable = Some(why);
-                self.submit(Input::Unreachable(self.peer));
+                self.report_unreachable();
                 None
             }
         }
+    }
+
+    /// Returns the peer's callback, or else the connection that has requested it. The peer cannot
+    /// call back while this server's name has its old address.
+    ///
+    /// Java and 0.4.0 close the request. Until then it must stay open, because Java still writes
+    /// after the TLS handshake, and would fail on a closed socket before it reads the greeting.
+    async fn wait_for_callback(&mut self, request: Connection) -> Option<Connection> {
+        let (transport, mut received) = request;
+        let deadline = tokio::time::Instant::now() + CALLBACK_WAIT;
+
+        while received.len() < NOTIFICATION_BYTES_MAX as usize {
+            tokio::select! {
+                biased;
+                Some(Inbound::Established(call)) = self.inbound.recv() => return Some(self.keep(call)),
+                () = sleep_until(deadline) => break,
+                read = transport.read_more(&mut received) => if let Err(error) = read {
+                    // A proxy in front of a dead peer closes it too.
+                    self.context.record_asked(self.peer);
+                    self.failure.log(self.peer, &error);
+                    self.context.probe_if_refused(self.peer, &error);
+                    return None;
+                },
+            }
+        }
+
+        Some(self.keep_dialed((transport, received)))
     }
 
     /// Returns a connection to an address that a caller has named, if the server there is admitted
@@ -332,18 +363,18 @@ impl ElectionLink {
         let visitor = Visitor { server: self.peer, caller, transport, received };
 
         if let Some(ground) = gate.admit_at_once(visitor.claim(None)) {
-            self.ground = ground;
-            return Some((visitor.transport, visitor.received));
+            return Some(self.keep(visitor.into_call(ground)));
         }
 
         // If the queue is full, the server asks for another callback.
         let _ = visitors.try_send(visitor);
-        self.submit(Input::Unreachable(self.peer));
+        self.report_unreachable();
         None
     }
 
-    fn submit(&self, input: Input<node::Entry>) {
-        self.context.driver.submit([PeerInput::Zab(input).into()]);
+    fn report_unreachable(&self) {
+        self.context.record_asked(self.peer);
+        self.context.driver.submit([PeerInput::Zab(Input::Unreachable(self.peer)).into()]);
     }
 
     /// Exchanges votes until the connection ends, then redials with backoff. Returns the next
@@ -365,10 +396,10 @@ impl ElectionLink {
         }
 
         if let Some(call) = waiting {
-            return self.handle_inbound(Inbound::Established(call)).await;
+            return Some(self.keep(call));
         }
         if !self.is_listed() {
-            self.submit(Input::Unreachable(self.peer));
+            self.report_unreachable();
             return None;
         }
 
@@ -379,7 +410,7 @@ impl ElectionLink {
         };
         let is_long = self.backoff > CALLBACK_RACE_WINDOW;
         if is_long {
-            self.submit(Input::Unreachable(self.peer));
+            self.report_unreachable();
         }
 
         tokio::select! {
@@ -412,7 +443,7 @@ impl ElectionLink {
                 call = self.inbound.recv() => match call {
                     Some(Inbound::Established(call)) => {
                         if let Some(call) = self.contest(call, transport)? {
-                            return Ok(self.handle_inbound(Inbound::Established(call)).await);
+                            return Ok(Some(self.keep(call)));
                         }
                     }
                     // The peer has lost its end of this connection, unless its request predates the
@@ -514,7 +545,8 @@ impl ElectionLink {
                     }
 
                     self.context.gate.record_vote(self.peer, &message);
-                    self.context.record_leader_in(&message);
+                    self.context.record_ensemble_in(&message);
+                    self.context.record_asked(self.peer);
 
                     let membership = message.config.as_deref().unwrap_or_default();
                     super::invalid_membership::check_text(self.peer, membership);

@@ -1,8 +1,8 @@
 //! The election port, on which members exchange votes. The counterpart of `QuorumCnxManager`.
 //!
 //! Each pair of servers keeps one connection: the one opened by the server with the greater id. The
-//! other server connects only to identify itself, which requests a callback. Only the latest vote
-//! is sent, and it is resent on each new connection.
+//! other server connects to request a callback, and keeps its own connection only if none comes.
+//! Only the latest vote is sent, and it is resent on each new connection.
 //!
 //! A server that is not admitted at once is a [`Visitor`] first.
 
@@ -141,16 +141,18 @@ impl ElectionPort {
         }
 
         let caller = identify(&transport, initiator, greeting.addresses.clone(), directory)?;
-        if initiator < *me {
+        let is_request = initiator < *me;
+        if is_request {
             let claimed = claimed_endpoints(&greeting, directory);
-            return self.deliver(initiator, Inbound::CallbackRequest(caller, claimed));
+            self.deliver(initiator, Inbound::CallbackRequest(caller.clone(), claimed))?;
         }
 
         let listed = directory.endpoints(initiator, |peer| peer.election_port);
         directory.tls.check_caller(&transport, listed.iter().map(|it| it.host.name()))?;
 
+        // A request becomes a link only if its server votes on it, for lack of a callback.
         let visitor = Visitor { server: initiator, caller, transport, received: rest };
-        if let Some(ground) = gate.admit_at_once(visitor.claim(None)) {
+        if !is_request && let Some(ground) = gate.admit_at_once(visitor.claim(None)) {
             return self.deliver(initiator, Inbound::Established(visitor.into_call(ground)));
         }
 

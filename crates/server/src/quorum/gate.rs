@@ -132,8 +132,10 @@ impl Gate {
         }
 
         // An unlisted server is reported where it asks for data. Only the leader knows whether it
-        // is invited.
-        if claim.wants_data || verdict != Err(PeerRefusal::Unlisted) {
+        // is invited. So is a caller without a pass, which may be a member that has yet to admit
+        // this server.
+        let is_certain = claim.pass.is_some() && verdict != Err(PeerRefusal::Unlisted);
+        if claim.wants_data || verdict.is_ok() || is_certain {
             self.record_verdict(claim, verdict.err());
         }
         verdict

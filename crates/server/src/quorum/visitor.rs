@@ -11,15 +11,15 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
-use base::{ServerId, Zxid};
+use base::ServerId;
 use bytes::{Buf, BytesMut};
 use engine::{Caller, Ground};
-use node::zab::{IdentityReport, Input, State};
+use node::zab::{Input, State};
 use node::{PeerInput, decode_notification};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use wire::{ElectionNotification, Frames, Limits, NOTIFICATION_BYTES_MAX, Pass};
 
-use super::election_link::{LinkContext, WRITE_TIMEOUT, frame_notification};
+use super::election_link::{LinkContext, WRITE_TIMEOUT, claims_data, frame_notification};
 use super::gate::Claim;
 use super::rival::Call;
 use crate::net::transport::Transport;
@@ -112,12 +112,10 @@ impl Visitor {
     /// The visitor may be a member whose name does not resolve yet. So an empty server believes it
     /// where that only makes it wait.
     fn record_signs_of_ensemble(&self, context: &LinkContext, vote: &ElectionNotification) {
-        let report = vote.identity.as_deref().and_then(|text| text.parse::<IdentityReport>().ok());
-        let may_have_data = report.is_some_and(|it| it.has_data || it.is_loading);
-        if may_have_data || vote.zxid > Zxid::ZERO {
+        if claims_data(vote) {
             context.driver.submit([PeerInput::Zab(Input::DataClaimed(self.server)).into()]);
         }
-        context.record_leader_in(vote);
+        context.record_ensemble_in(vote);
     }
 
     /// Sends this server's current vote, without a pass.
