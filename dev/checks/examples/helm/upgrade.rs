@@ -21,6 +21,14 @@ fn the_chart_of_0_4_0_is_upgraded_and_rolled_back(namespace: &Namespace) -> Resu
     namespace.upgrade(&[])?;
     ensure!(namespace.container_id(0)? != old, "pod 0 was not replaced");
     writer.check_sessions(namespace)?;
+
+    // The sessions that begin now have passwords that 0.4.0 would refuse.
+    namespace.admin(&["cluster", "passwords", "secret"])?;
+    writer.check_sessions(namespace)?;
+    writer.stop()?;
+    let mut writer = Writer::start(&namespace.service())?;
+
+    namespace.admin(&["cluster", "passwords", "java"])?;
     output(&mut namespace.command("helm", &["rollback", "zk", WAIT, "--timeout=10m"]))?;
     ensure!(namespace.check_voters(3)? == version, "the members changed");
     writer.check_sessions(namespace)

@@ -1,10 +1,11 @@
-//! Runs three Kafka brokers on three members through a cleanup, an undo, a leader kill and a
-//! controller failover.
+//! Runs three Kafka brokers on three members through a migration from Apache ZooKeeper, a cleanup,
+//! an undo, a leader kill, a controller failover and the way back.
 //!
 //! `cargo run -p checks --example kafka` fetches Kafka and builds the release binary, unless
 //! `ROOKEEPER_BIN` names one. With `ROOKEEPER_UNDER_TEST=java`, the members are Apache ZooKeeper's.
 
 mod broker;
+mod migration;
 mod undo;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use anyhow::{Context, Result, ensure};
 use harness::client::Session;
 use harness::ensemble::{Ensemble, Id};
 use harness::{
-    ChildProcess, Kind, Settings, javac, ours, process, runbook, wait_for, wait_until, workspace,
+    ChildProcess, JAVA, Kind, Settings, javac, process, runbook, wait_for, wait_until, workspace,
 };
 use serde_json::Value;
 
@@ -51,7 +52,7 @@ fn main() -> Result<()> {
 }
 
 fn run(class_path: &str, folder: &Path) -> Result<()> {
-    let mut ensemble = Ensemble::of(&ours(MEMBERS))
+    let mut ensemble = Ensemble::of(&[JAVA; MEMBERS])
         .folder(folder)
         .settings(|folder| Settings::new(folder))
         .start()?;
@@ -68,6 +69,7 @@ fn run(class_path: &str, folder: &Path) -> Result<()> {
 
     let before = read_registrations(&ensemble)?;
     ensure!(before.brokers.len() == BROKERS, "a broker is not registered: {before:?}");
+    migration::migrate(&mut ensemble, &mut load)?;
     clean_up(&ensemble, &mut load)?;
     undo::lose_topic_settings(&ensemble, &mut load)?;
     wait_for_progress(&mut load, "after the undo")?;
@@ -77,6 +79,13 @@ fn run(class_path: &str, folder: &Path) -> Result<()> {
     println!("killed the controller, broker {}", before.controller);
     wait_for_new_controller(&ensemble, &before)?;
     wait_for_progress(&mut load, "new controller")?;
+
+    // Only this broker's session has a secret password, which Java would refuse.
+    let (id, mut broker) = spawn(before.controller)?;
+    wait_until("the broker has started again", DEADLINE, || broker.has_started())?;
+    brokers.insert(id, broker);
+    migration::go_back(&mut ensemble, &mut load)?;
+
     println!("{}", load.request("finish", "verified")?);
     Ok(())
 }
@@ -103,6 +112,16 @@ fn kill_leader(
     ensemble[leader].kill9()?;
     println!("killed the leader, server {leader}");
     wait_for_progress(load, "new leader")?;
+    expect_same_sessions(ensemble, load, before)?;
+    ensemble[leader].respawn()?;
+    ensemble.wait_until_ready()
+}
+
+fn expect_same_sessions(
+    ensemble: &Ensemble,
+    load: &mut ChildProcess,
+    before: &Registrations,
+) -> Result<()> {
     // A lost session shows only once it has expired.
     thread::sleep(EXPIRY);
     wait_for_progress(load, "one session timeout later")?;
@@ -112,8 +131,7 @@ fn kill_leader(
         "all brokers kept their sessions, and broker {} is still controller",
         after.controller
     );
-    ensemble[leader].respawn()?;
-    ensemble.wait_until_ready()
+    Ok(())
 }
 
 /// Restarts the followers that `session` connects to until it reaches `leader`. The kill then costs

@@ -6,7 +6,7 @@
 mod faults;
 mod sessions;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, Result};
@@ -14,7 +14,7 @@ use clap::Parser;
 use harness::availability_probe::AvailabilityProbe;
 use harness::ensemble::{Ensemble, Id};
 use harness::load::{BurstEnd, Load};
-use harness::{Kind, workspace};
+use harness::{Kind, Runner, workspace};
 
 use crate::faults::Fault;
 use crate::sessions::IdleSessions;
@@ -36,12 +36,13 @@ struct Arguments {
 
 fn main() -> Result<()> {
     let Arguments { old, new } = Arguments::parse();
-    let (old, new) = (Kind::Rookeeper(old.canonicalize()?), Kind::Rookeeper(new.canonicalize()?));
+    let binary = new.canonicalize()?;
+    let (old, new) = (Kind::Rookeeper(old.canonicalize()?), Kind::Rookeeper(binary.clone()));
     let seed = workspace::seed()?;
     println!("{}={seed}", workspace::SEED);
     let mut ensemble = Ensemble::of(&vec![old.clone(); MEMBERS.into()]).start()?;
     let mut load = Load::new(ensemble.addr(1), WORKERS, seed)?;
-    let sessions = IdleSessions::open(&ensemble.connect_string())?;
+    let mut sessions = IdleSessions::open(&ensemble.connect_string())?;
     let steps = [("upgrade", &new), ("downgrade", &old)];
     let probe = AvailabilityProbe::start(ensemble.socket_addrs(&ensemble.ids()));
     for (step, kind) in steps {
@@ -54,6 +55,10 @@ fn main() -> Result<()> {
         let pause_ms = probe.longest_pause(Instant::now())?.as_millis();
         println!("{step} complete; longest time without a write: {pause_ms} ms");
         anyhow::ensure!(pause_ms < 30_000, "writes paused for too long");
+
+        if *kind == new {
+            add_secret_sessions(&binary, &ensemble, &mut sessions)?;
+        }
     }
     drop(probe);
     for (step, kind) in steps {
@@ -62,6 +67,24 @@ fn main() -> Result<()> {
         println!("{step} under faults complete");
     }
     println!("{} acknowledged writes, none lost or doubled; no session lost", load.successes());
+    Ok(())
+}
+
+/// Opens more sessions with secret passwords, and then prepares the way back.
+fn add_secret_sessions(
+    binary: &Path,
+    ensemble: &Ensemble,
+    sessions: &mut IdleSessions,
+) -> Result<()> {
+    let switch = |kind| {
+        let mut command = Runner::new(binary);
+        command.current_dir(ensemble.folder(1));
+        command.args(["cluster", "passwords", kind, "--config", "zoo.cfg"]).run().expect_exit(0);
+    };
+
+    switch("secret");
+    sessions.add(&ensemble.connect_string())?;
+    switch("java");
     Ok(())
 }
 

@@ -19,10 +19,17 @@ pub struct IdleSessions {
 
 impl IdleSessions {
     pub fn open(servers: &str) -> Result<Self> {
-        let runtime = Runtime::new()?;
+        let mut sessions = Self { clients: Vec::new(), runtime: Runtime::new()? };
+        sessions.add(servers)?;
+        Ok(sessions)
+    }
+
+    pub fn add(&mut self, servers: &str) -> Result<()> {
         let open = async || Client::connect(servers).session_timeout(SESSION_TIMEOUT).await;
-        let clients = (0..CLIENTS).map(|_| runtime.block_on(open())).collect::<Result<_, _>>()?;
-        Ok(Self { clients, runtime })
+        for _ in 0..CLIENTS {
+            self.clients.push(self.runtime.block_on(open())?);
+        }
+        Ok(())
     }
 
     /// Waits until each client gets a reply. A client never replaces an expired session.
