@@ -135,7 +135,17 @@ impl Template {
     fn interrupt_and_repeat(&self, words: &str, check: impl Fn(&Path, &Files, &Files)) {
         let whole = self.copy();
         succeed(whole.path(), words);
-        let (before, after) = (files(self.0.path()), files(whole.path()));
+        let before = files(self.0.path());
+
+        // A new secret is random, so only its difference from the old one counts.
+        let files = |dir: &Path| {
+            let mut found = files(dir);
+            found.retain(|path, sum| {
+                !path.ends_with(storage::SECRET_FILE) || before.get(path) == Some(sum)
+            });
+            found
+        };
+        let after = files(whole.path());
         assert_ne!(before, after, "{words} has nothing to do");
         self.interrupt(words, |dir| {
             check(dir, &before, &after);

@@ -14,7 +14,7 @@ use harness::ensemble::{Ensemble, TIMEOUT};
 use harness::load::{self, BurstEnd, Load};
 use harness::network::Network;
 use harness::slow_disk::with_fsync_delay;
-use harness::{Kind, Server, Settings, ours, ports, wait_until, workspace};
+use harness::{JAVA, Kind, Server, Settings, ours, ports, wait_until, workspace};
 use rustix::net;
 use wire::{CreateMode, ElectionGreeting, LearnerInfo, OpCode, PacketKind, QuorumPacket};
 
@@ -73,7 +73,7 @@ fn send_and_wait_for_close(address: SocketAddr, payload: &[u8]) -> Result<()> {
 #[test]
 fn invalid_peers_are_rejected_with_a_reason() -> Result<()> {
     use PacketKind::{Ack, FollowerInfo, Request};
-    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).open_to([&JAVA]).start()?;
     ensemble[3].kill9()?;
     let leader = ensemble.leader()?;
     let mut session = Session::open(ensemble.addr(leader), 40_000)?;

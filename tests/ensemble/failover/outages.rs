@@ -16,7 +16,7 @@ use harness::load::{self, BurstEnd, Load};
 use harness::partitions::PAUSE_MAX;
 use harness::slow_disk::with_fsync_delay;
 use harness::small_disk::SmallDisk;
-use harness::{Kind, Release, Server, Settings, Status, ours, wait_until, workspace};
+use harness::{JAVA, Kind, Release, Server, Settings, Status, ours, wait_until, workspace};
 use procfs::process::Process;
 use rustix::process::Signal;
 use wire::{CreateMode, LearnerInfo, PacketKind, QuorumPacket};
@@ -311,7 +311,7 @@ fn snapshot_receiver_threads(server: &Server) -> Result<usize> {
 /// A fake learner requests a snapshot and never reads it, so its socket fills up.
 #[test]
 fn fault_21_2201_3531_a_learner_that_does_not_read_blocks_no_writes() -> Result<()> {
-    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    let mut ensemble = Ensemble::of(&ours(3)).open_to([&JAVA]).start()?;
     let leader = ensemble.leader()?;
     let gone = ensemble.next(leader);
     let mut session = Session::open(ensemble.addr(leader), 30_000)?;

@@ -148,7 +148,8 @@ fn the_printed_lines_secure_a_mixed_ensemble() -> Result<()> {
 fn a_tls_connection_survives_the_loss_of_the_leader() -> Result<()> {
     const WRITES: i32 = 200;
     let (folder, first) = (tempdir()?, ports::free(3));
-    let lines = check(folder.path(), "", "rookeeper certs --member localhost --client app => 0")?;
+    let lines =
+        check(folder.path(), "", "rookeeper certs --member localhost,127.0.0.1 --client app => 0")?;
     ensure!(lines.contains("sslQuorum=true"), "{lines}");
     let member = |id: Id, it: Settings| {
         Settings::new(it.folder)

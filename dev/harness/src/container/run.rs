@@ -118,9 +118,6 @@ impl Image {
         let scratch = tempfile::tempdir()?;
         let (name, pid_file) = (name_of(scratch.path()), scratch.path().join("pid"));
         let log = File::create(scratch.path().join("log"))?;
-        let mut loopback = Command::new("env");
-        loopback.args(network.wrapper(host)).args(["ip", "link", "set", "lo", "up"]);
-        process::run_quiet(&mut loopback, DEADLINE)?;
         let mut podman = Command::new("env");
         podman.args(network.wrapper(host)).args(["podman", "run", "--rm", "--network=host"]);
         // Unlike Docker, Podman would add a writable `/tmp` and an account for the user.

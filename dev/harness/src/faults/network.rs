@@ -111,6 +111,7 @@ impl Network {
             ip(&[], here)?;
             let there = [
                 format!("address add {own}/24 dev router"),
+                "link set lo up".to_owned(),
                 "link set router up".to_owned(),
                 format!("route add default via {router}"),
             ];
