@@ -191,7 +191,7 @@ fn pod(engine: &Engine, ordinal: usize) -> Result<Spec> {
 /// What the chart's init container does with PEM files.
 const MAKE_STORES: &str = r#"
 cd /certs; password=$ZOO_TLS_CLIENT_KEYSTORE_PASSWORD
-rookeeper certs --dir . --member localhost
+rookeeper certs --dir . --member localhost,zk-0.zk,zk-1.zk,zk-2.zk
 openssl pkcs12 -export -in member-localhost.pem -passout "pass:$password" -out /tmp/key.p12
 keytool -importkeystore -srckeystore /tmp/key.p12 -srcstoretype PKCS12 -srcstorepass "$password" \
     -deststorepass "$password" -destkeystore KEYSTORE.jks
