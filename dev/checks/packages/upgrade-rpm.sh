@@ -7,5 +7,6 @@ rpm --install --nodeps /test/old.rpm
 systemctl enable rookeeper
 use_and_configure
 
-replace_release rpm --upgrade --nodeps /test/rookeeper.rpm
-replace_release rpm --upgrade --nodeps --oldpackage /test/old.rpm
+# Until the next release, both packages have the same version.
+replace_release rpm --upgrade --nodeps --replacepkgs --replacefiles /test/rookeeper.rpm
+replace_release rpm --upgrade --nodeps --replacepkgs --replacefiles --oldpackage /test/old.rpm
