@@ -1,5 +1,6 @@
 //! Runs the first steps of a typical ZooKeeper guide, unchanged, on an unpacked release archive.
 
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -133,5 +134,34 @@ fn three_servers() -> Result<()> {
     for number in 1..=3 {
         installation.expect_output(&format!("bin/zkServer.sh stop zoo{number}.cfg"), "STOPPED")?;
     }
+    Ok(())
+}
+
+/// Installers edit Apache's sample by line number, and search it for a key before they add one.
+#[test]
+fn the_sample_has_each_key_once_and_on_apaches_line() -> Result<()> {
+    let sample = fs::read_to_string(Installation::new()?.path().join("conf/zoo_sample.cfg"))?;
+    let lines_with = |word: &str| -> Vec<usize> {
+        let lines = (1..).zip(sample.lines());
+        lines.filter(|(_, line)| line.contains(word)).map(|(number, _)| number).collect()
+    };
+
+    for (word, line) in [
+        ("tickTime", 2),
+        ("initLimit", 5),
+        ("syncLimit", 8),
+        ("dataDir", 12),
+        ("clientPort", 14),
+        ("#maxClientCnxns", 17),
+        ("#autopurge.snapRetainCount", 25),
+        ("#autopurge.purgeInterval", 28),
+        ("#metricsProvider.className", 33),
+        ("#metricsProvider.httpHost", 34),
+        ("#metricsProvider.httpPort", 35),
+        ("#metricsProvider.exportJvmInfo", 36),
+    ] {
+        assert_eq!(lines_with(word), [line], "{word}");
+    }
+    assert!(lines_with("server").is_empty());
     Ok(())
 }
