@@ -2,7 +2,8 @@
 # Removes old logs and snapshots, and keeps the newest COUNT snapshots (at least 3).
 # Usage: zkCleanup.sh [--config DIR] [[DATA_LOG_DIR] DATA_DIR] -n COUNT
 
-. "$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")/zkEnv.sh"
+ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")"
+. "$ZOOBINDIR/zkEnv.sh"
 
 data_dir="$(setting dataDir "$ZOOCFG")" || exit
 log_dir="$(setting dataLogDir "$ZOOCFG")"

@@ -1,9 +1,10 @@
 # Where everything is. The other scripts read this; so do conf/zookeeper-env.sh and conf/java.env, which may set any of it.
 
+# Our scripts set this first, because a profile may export it for another installation.
 ZOOBINDIR="${ZOOBINDIR:-$(cd "$(dirname "${BASH_SOURCE-$0}")" && pwd)}"
 # Apache's scripts set these and confdir before they read the two files, which may use them.
-ZOOBIN="${ZOOBIN:-$ZOOBINDIR}"
-ZOOKEEPER_PREFIX="${ZOOKEEPER_PREFIX:-$ZOOBINDIR/..}"
+ZOOBIN="$ZOOBINDIR"
+ZOOKEEPER_PREFIX="$ZOOBINDIR/.."
 
 # --config DIR names the directory of the configuration.
 if [ "$1" = --config ] && [ $# -gt 1 ]; then

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Makes empty data directories, and says which server they are of.
 
-. "$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")/zkEnv.sh"
+ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")"
+. "$ZOOBINDIR/zkEnv.sh"
 
 usage() {
     cat << END

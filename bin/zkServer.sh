@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Starts a server, stops it, and says how it is.
 
-. "$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")/zkEnv.sh"
+ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")"
+. "$ZOOBINDIR/zkEnv.sh"
 
 # A bare name is looked up beside the others, one with a directory is taken as it is.
 case "$2" in

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # What is in a snapshot.
 
-. "$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")/zkEnv.sh"
+ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")"
+. "$ZOOBINDIR/zkEnv.sh"
 
 exec "$ROOKEEPER" snapshot "$@"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # How much is below each znode of a snapshot.
 
-. "$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")/zkEnv.sh"
+ZOOBINDIR="$(dirname "$(readlink -f "${BASH_SOURCE-$0}")")"
+. "$ZOOBINDIR/zkEnv.sh"
 
 exec "$ROOKEEPER" snapshot-sum "$@"

@@ -191,6 +191,16 @@ fn environment_files_see_the_variables_of_apaches_scripts() -> Result<()> {
     installation.expect_output("bin/zkServer.sh --config conf version", expected)
 }
 
+#[test]
+fn scripts_use_their_own_directory_whatever_a_profile_exports() -> Result<()> {
+    let installation = Installation::new()?;
+    let environment = "echo \"in $(basename $ZOOBIN) and $(basename $ZOOBINDIR)\"";
+    fs::write(installation.path().join("conf/java.env"), environment)?;
+
+    let version = "mkdir -p old; ZOOBIN=$PWD/old ZOOBINDIR=$PWD/old bin/zkServer.sh version";
+    installation.expect_output(version, "in bin and bin")
+}
+
 /// The server inherits a child through `exec`, which needs no namespace as process 1 would.
 #[test]
 fn the_server_reaps_children_that_it_did_not_start() -> Result<()> {
