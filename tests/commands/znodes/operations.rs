@@ -65,3 +65,17 @@ fn watch_prints_each_change() {
     assert!(status.success(), "{output}");
     assert_eq!(output, "watching /a\nCreated /a\nCreated /a/b\nDataChanged /a/b\nDeleted /a/b");
 }
+
+#[test]
+fn set_empties_a_value_only_on_request() {
+    let here = Workspace::new();
+    for value in ["''", "-"] {
+        here.stdout("rookeeper delete -r /db || true; rookeeper create /db kept");
+
+        here.expect("rookeeper set /db $UNSET < /dev/null", 2, "standard input is empty");
+        assert_eq!(here.stdout("rookeeper get /db").trim(), "kept");
+
+        here.stdout(&format!("rookeeper set /db {value} < /dev/null"));
+        assert_eq!(here.stdout("rookeeper get /db").trim(), "");
+    }
+}

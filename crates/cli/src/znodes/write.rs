@@ -88,7 +88,15 @@ pub struct Set {
 
 impl Operation for Set {
     fn prepare(&mut self) -> CommandResult {
-        self.value.load()
+        let is_omitted = self.value.argument.is_none();
+        self.value.load()?;
+
+        // An unset variable omits the value, and a cron job's standard input is empty.
+        if is_omitted && self.value.bytes.is_empty() {
+            let error = CommandError::usage("no value is given, and standard input is empty");
+            return Err(error.advise("to empty the znode, pass '' or -"));
+        }
+        Ok(())
     }
 
     async fn run(&self, client: &Client, options: &Options) -> CommandResult {
