@@ -25,8 +25,6 @@ fn failures_that_apache_ignores_fail_with_json() {
     let workspace = Workspace::new();
     workspace.stdout("rookeeper create -p /a/b; rookeeper shell setAcl /a world:anyone:r");
     for command in [
-        "deleteall /a",
-        "setAcl -R /a world:anyone:r",
         "setquota -n 0 /a",
         "listquota /a",
         "delquota /a",

@@ -60,16 +60,6 @@ fn the_whole_tree_is_restored_on_another_server() {
 }
 
 #[test]
-fn with_json_an_unreadable_znode_is_a_failure() {
-    let here = Workspace::new();
-    here.stdout("rookeeper create -p --auth digest:u:p --acl auth::cdrwa /a/secret x");
-    for command in ["export /a", "cp /a /b", "diff /a /b"] {
-        here.expect(&format!("rookeeper shell --json {command}"), 1, "no permission to read 1");
-    }
-    here.expect("rookeeper shell export /a", 0, "ephemeral or unreadable");
-}
-
-#[test]
 fn a_script_cannot_import_its_own_input() {
     let workspace = Workspace::new();
     workspace.expect(

@@ -100,3 +100,23 @@ fn a_move_or_a_delete_without_permission_changes_nothing() {
         assert!(stderr.contains("/t/a; this client lacks DELETE"), "{stderr}");
     }
 }
+
+/// C-253
+#[test]
+fn a_shell_command_that_does_only_a_part_fails() {
+    let here = Workspace::new();
+    here.stdout("rookeeper create -p /a/open x; rookeeper create --acl world:anyone:c /a/hidden x");
+    here.stdout(
+        "rookeeper create -p /b/kept/child x; rookeeper shell setAcl /b/kept world:anyone:r",
+    );
+
+    for (command, message) in [
+        ("export /a file.json", "incomplete"),
+        ("cp /a /copy", "incomplete"),
+        ("diff /a /a", "incomplete"),
+        ("setAcl -R /b world:anyone:cdrwa", "was not set"),
+        ("deleteall /b", "Failed to delete"),
+    ] {
+        here.expect(&format!("rookeeper shell {command}"), 1, message);
+    }
+}

@@ -2,7 +2,8 @@
 //! session.
 //!
 //! By default, output and exit codes match Apache's shell, which treats some failures as successes.
-//! In strict mode (`--json` or `--stop-on-error`), every failure sets the exit code.
+//! A partial result is never one (C-253). In strict mode (`--json` or `--stop-on-error`), every
+//! failure sets the exit code.
 
 mod commands;
 mod editor;
@@ -226,7 +227,6 @@ impl Shell {
             client: &self.client()?,
             prints_json: self.prints_json(),
             prints_summary: false,
-            is_strict: self.is_strict(),
             connect: &|servers| self.connect_secondary(servers),
         };
         self.wait(command.execute(&context))?

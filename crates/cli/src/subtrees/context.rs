@@ -24,8 +24,6 @@ pub(crate) struct Context<'a> {
     pub(crate) prints_json: bool,
     /// True if a copy prints its counts as JSON. Scripts for the shell expect nothing.
     pub(crate) prints_summary: bool,
-    /// True if an incomplete result is a failure.
-    pub(crate) is_strict: bool,
     /// Opens a session on other servers, with the same credentials.
     pub(crate) connect: &'a dyn Fn(&str) -> CommandResult<Client>,
 }
@@ -40,25 +38,25 @@ impl Context<'_> {
             notify(notice);
         }
     }
+}
 
-    pub(super) fn report_skipped(&self, skipped: &Skipped) -> CommandResult {
-        if let Some(notice) = skipped.counter_notice() {
-            notify(&notice);
-        }
-        if skipped.count > 0 {
-            eprint_line(&format!("skipped {} ephemeral or unreadable znodes", skipped.count));
-        }
-        self.check_complete(skipped.unreadable)
+pub(super) fn report_skipped(skipped: &Skipped) -> CommandResult {
+    if let Some(notice) = skipped.counter_notice() {
+        notify(&notice);
     }
+    if skipped.count > 0 {
+        eprint_line(&format!("skipped {} ephemeral or unreadable znodes", skipped.count));
+    }
+    check_complete(skipped.unreadable)
+}
 
-    pub(super) fn check_complete(&self, unreadable: usize) -> CommandResult {
-        if unreadable > 0 && self.is_strict {
-            return Err(CommandError::new(format!(
-                "the result is incomplete: no permission to read {unreadable} znodes"
-            )));
-        }
-        Ok(())
+pub(super) fn check_complete(unreadable: usize) -> CommandResult {
+    if unreadable > 0 {
+        return Err(CommandError::new(format!(
+            "the result is incomplete: no permission to read {unreadable} znodes"
+        )));
     }
+    Ok(())
 }
 
 pub(super) fn notify(notice: &str) {
@@ -91,13 +89,8 @@ impl<T: clap::Args> WithOptions<T> {
         };
 
         with_session(&connection, async |client| {
-            let context = Context {
-                client,
-                prints_json: json,
-                prints_summary: json,
-                is_strict: true,
-                connect: &connect,
-            };
+            let context =
+                Context { client, prints_json: json, prints_summary: json, connect: &connect };
             self.command.execute(&context).await?;
             Ok(ExitCode::SUCCESS)
         })

@@ -8,7 +8,7 @@ use ops::subtree::{
 };
 use serde_json::json;
 
-use super::context::{Context, CounterOptions, SubtreeCommand, notify};
+use super::context::{Context, CounterOptions, SubtreeCommand, notify, report_skipped};
 use crate::common::session::parse_path;
 
 const ROOT_DIFFERS: &str =
@@ -47,10 +47,10 @@ impl Cp {
             check_source_deletable(context.client, source, &nodes).await?;
         }
 
-        let (count, root_differs) = self.target.write(context, &mut nodes).await?;
+        let count = self.target.write(context, &mut nodes).await?;
         eprint_line(&format!("copied {count} znodes to {target}"));
-        context.report_skipped(&skipped)?;
-        Ok((nodes, skipped.count + usize::from(root_differs)))
+        report_skipped(&skipped)?;
+        Ok((nodes, skipped.count))
     }
 }
 
@@ -97,12 +97,12 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// Returns the number of znodes written, and whether `/` was left different.
+    /// Returns the number of znodes written.
     pub(super) async fn write(
         &self,
         context: &Context<'_>,
         znodes: &mut Znodes,
-    ) -> CommandResult<(usize, bool)> {
+    ) -> CommandResult<usize> {
         let options = WriteOptions {
             overwrite: self.overwrites,
             counters: self.counters.choose()?,
@@ -113,11 +113,8 @@ impl Target {
 
         context.report_ttls().await;
         if written.root_differs {
-            if context.is_strict {
-                return Err(CommandError::new(ROOT_DIFFERS));
-            }
-            eprint_line(ROOT_DIFFERS);
+            return Err(CommandError::new(ROOT_DIFFERS));
         }
-        Ok((written.count, written.root_differs))
+        Ok(written.count)
     }
 }

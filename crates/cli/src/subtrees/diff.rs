@@ -4,7 +4,7 @@ use command::{CommandError, CommandResult, eprint_line};
 use ops::subtree::{Counters, Difference, SubtreeReader, stream_differences};
 use serde_json::{Value, json};
 
-use super::context::{Context, SubtreeCommand};
+use super::context::{Context, SubtreeCommand, check_complete};
 use crate::common::connection::explain_oversized_reply;
 use crate::common::output::CommandOutput;
 use crate::common::session::parse_path;
@@ -65,7 +65,7 @@ impl SubtreeCommand for Diff {
         if !output.lines.is_empty() {
             return Err(CommandError::new("they differ"));
         }
-        context.check_complete(left_skipped.unreadable + right_skipped.unreadable)
+        check_complete(left_skipped.unreadable + right_skipped.unreadable)
     }
 }
 

@@ -6,7 +6,7 @@ use command::{CommandError, CommandResult, eprint_line};
 use ops::subtree::SubtreeReader;
 use serde_json::json;
 
-use super::context::{Context, CounterOptions, SubtreeCommand, notify};
+use super::context::{Context, CounterOptions, SubtreeCommand, notify, report_skipped};
 use super::export_file;
 use crate::common::session::parse_path;
 
@@ -55,6 +55,6 @@ impl SubtreeCommand for Export {
         if let Some(notice) = notice {
             notify(&notice);
         }
-        context.report_skipped(&skipped)
+        report_skipped(&skipped)
     }
 }

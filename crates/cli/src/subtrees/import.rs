@@ -32,7 +32,7 @@ impl SubtreeCommand for Import {
             notify("the file was exported without --counters, so it lacks some counters");
         }
 
-        let (count, _) = self.target.write(context, &mut znodes).await?;
+        let count = self.target.write(context, &mut znodes).await?;
         eprint_line(&format!("imported {count} znodes under {target}"));
         context.print_summary(json!({ "path": target, "imported": count }));
         Ok(())

@@ -52,7 +52,7 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         }
         Err(cause) => {
             eprint_if_terminal(&cause.text);
-            shell.soft_fail_stderr(DELETE_FAILED)
+            Err(CommandError::new(DELETE_FAILED))
         }
     }
 }

@@ -226,7 +226,7 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             progress.advance(1);
         }
 
-        if failures > 0 && shell.is_strict() {
+        if failures > 0 {
             return Err(CommandError::new(format!("the ACL of {failures} znodes was not set")));
         }
         return Ok(());
