@@ -51,7 +51,6 @@ pub use config;
 pub use driver::BARE_STATE_TARGET;
 pub use engine::{make_clone, use_java_passwords};
 pub use lifecycle::dry_run::DryRun;
-pub use lifecycle::running_members::find_running_members;
 pub use lifecycle::signals::Signals;
 pub use lifecycle::survivor::Survivor;
 pub use lifecycle::{ExitReason, Server, ServerError};

@@ -228,3 +228,28 @@ fn a_sync_with_another_ensemble_fails_and_one_with_local_sessions_does_not() -> 
     }
     Ok(())
 }
+
+#[test]
+fn a_stopped_member_is_not_backed_up_or_restored_while_others_run() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    ensemble.wait_for_write(1)?;
+    ensemble.kill(&[1])?;
+    let folder = ensemble.folder(1);
+    let expect_refusal = |words: &str, cause: &str| {
+        let outcome = Runner::rookeeper().current_dir(&folder).args(words.split(' ')).run();
+        let outcome = outcome.expect_exit(1);
+        assert!(outcome.stderr.contains(cause), "{outcome}");
+    };
+
+    expect_refusal("backup --config zoo.cfg a.tar", "pass --no-sync");
+    run(&folder, "backup --config zoo.cfg --no-sync a.tar")?;
+
+    let files = ensemble[1].files();
+    fs::remove_dir_all(&files)?;
+    expect_refusal("restore --config zoo.cfg a.tar", "still running: server 2 at");
+    ensure!(!files.exists(), "the refusal has written files");
+    run(&folder, "restore --config zoo.cfg --no-probe a.tar")?;
+
+    ensemble.kill_all()?;
+    run(&folder, "backup --config zoo.cfg b.tar").map(drop)
+}

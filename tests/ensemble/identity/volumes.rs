@@ -216,7 +216,7 @@ fn a_restore_keeps_the_id_unless_the_members_are_others() -> Result<()> {
     for server in [&mut ensemble[2], &mut other[2]] {
         server.kill9()?;
         fs::remove_dir_all(server.files())?;
-        let restore = rookeeper(&["restore", archive, "--config"], server)?;
+        let restore = rookeeper(&["restore", archive, "--no-probe", "--config"], server)?;
         ensure!(restore.status.success(), "{restore:?}");
     }
     ensure!(committed_id(&ensemble[2])? == id && !id_file(&other[2]).exists());

@@ -101,7 +101,7 @@ fn check_restores_from_different_archives(leader: Kind, property: &str) -> Resul
     for (id, server) in &mut ensemble.servers {
         server.kill9()?;
         fs::remove_dir_all(server.files())?;
-        run(format!("restore --epoch 20000 --config {id}/zoo.cfg {id}.tar"))?;
+        run(format!("restore --no-probe --epoch 20000 --config {id}/zoo.cfg {id}.tar"))?;
     }
     ensemble[2].respawn()?;
     ensemble[3].restart_as(leader)?;

@@ -17,6 +17,7 @@ use crate::common::admin_port::admin_port;
 use crate::common::connection::ConnectionOptions;
 use crate::common::local::{client_address, connect_to_member, is_listening};
 use crate::common::output::StderrObserver;
+use crate::common::running_members::find_running_members;
 use crate::common::server_config::Location;
 
 /// Write a verified archive of a server's data.
@@ -90,11 +91,8 @@ fn sync_and_write(arguments: &Arguments) -> Result<()> {
     let options = match &config {
         _ if arguments.no_sync => None,
         _ if connection.is_server_named() => Some(connection.clone()),
-        Some(config) if config.ensemble.is_some() => {
-            is_listening(client_address(config, connection))
-                .then(|| connect_to_member(config, connection))
-        }
-        _ => None,
+        Some(config) => find_member_for_sync(config, connection)?,
+        None => None,
     };
 
     let Some(options) = options else {
@@ -110,6 +108,29 @@ fn sync_and_write(arguments: &Arguments) -> Result<()> {
         write(arguments, admin.as_ref(), directory, began, Some(synced))
     })
     .map_err(|error| error.advise("to back up whatever this server has, pass --no-sync").text)?
+}
+
+/// Returns `None` if the files hold every acknowledged write without a `sync`, or if no member runs
+/// that could have more.
+fn find_member_for_sync(
+    config: &ServerConfig,
+    connection: &ConnectionOptions,
+) -> Result<Option<ConnectionOptions>> {
+    let Some(ensemble) = &config.ensemble else { return Ok(None) };
+    if is_listening(client_address(config, connection)) {
+        return Ok(Some(connect_to_member(config, connection)));
+    }
+
+    let running = find_running_members(ensemble).map_err(|error| error.text)?;
+    if running.is_empty() {
+        return Ok(None);
+    }
+
+    Err(format!(
+        "this member is stopped, and may lack the writes of those that run: {}; back up one of \
+         them, or pass --no-sync to back up whatever this one has",
+        running.join(", ")
+    ))
 }
 
 fn write(

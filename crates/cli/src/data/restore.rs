@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use command::{CommandError, CommandResult, eprint_line};
+use config::Ensemble;
 use inspect::Result;
 use inspect::backup::Restore;
 use inspect::backup::archive::{open_raw, parse_time, parse_zxid};
@@ -13,12 +14,13 @@ use storage::{RestorePoint, SnapshotOptions};
 use super::backup::members;
 use crate::common::output::StderrObserver;
 use crate::common::owner::become_owner;
+use crate::common::running_members::find_running_members;
 use crate::common::server_config::Location;
 
 /// Build a data directory from an archive of `rookeeper backup`.
 ///
-/// Run it with the same archive and options on every member. The restored data has no sessions
-/// and no ephemeral znodes. If the command fails, nothing has changed.
+/// Stop all members, and run it with the same archive and options on each. The restored data has no
+/// sessions and no ephemeral znodes. If the command fails, nothing has changed.
 #[derive(clap::Args)]
 #[command(after_help = "Examples:
   rookeeper restore --config conf/zoo.cfg backup.tar
@@ -47,6 +49,12 @@ pub struct Arguments {
     /// The new epoch, above any that an old member has seen [default: the archive's + 10000].
     #[arg(long)]
     epoch: Option<u32>,
+
+    /// Do not check that the election ports of the other members are closed.
+    ///
+    /// Use this if a proxy accepts connections for them, or if they have already been restored.
+    #[arg(long, conflicts_with_all = ["data_dir", "check"])]
+    no_probe: bool,
 }
 
 impl Arguments {
@@ -57,12 +65,32 @@ impl Arguments {
     }
 }
 
+/// The restored data has the highest epoch, so it would replace theirs at the next election.
+fn check_others_are_stopped(ensemble: &Ensemble) -> Result<()> {
+    let running = find_running_members(ensemble).map_err(|error| error.text)?;
+    if running.is_empty() {
+        return Ok(());
+    }
+
+    Err(format!(
+        "still running: {}; to replace the data of all members, stop them first; to repair only \
+         this one, start it without data, and it gets theirs",
+        running.join(", ")
+    ))
+}
+
 /// Restores or checks the archive.
 fn restore(arguments: &Arguments) -> Result<()> {
     let (config, dirs) = arguments.location.resolve()?;
     if let Some(config) = &config {
         // A relative dataDir that does not exist is created in the current directory.
         eprint_line(&format!("target: {}", config.dirs.data_dir.display()));
+    }
+
+    if let Some(ensemble) = config.as_ref().and_then(|it| it.ensemble.as_ref())
+        && !arguments.no_probe
+    {
+        check_others_are_stopped(ensemble)?;
     }
 
     // The archive is opened first, because only root may be able to read it.

@@ -2,6 +2,7 @@
 
 use std::error::Error;
 
+use cli::common::running_members::find_running_members;
 use command::{dates, outln};
 use config::{Ensemble, ServerConfig};
 use formats::escape::escape_field;
@@ -62,8 +63,11 @@ fn check_members(options: &Options, ensemble: &Ensemble) -> Result<(), Box<dyn E
     if !ensemble.membership.committed.is_voter(ensemble.me()) {
         return Err("an observer cannot lead; make this server a participant first".into());
     }
-    let running =
-        if options.no_probe { Vec::new() } else { server::find_running_members(ensemble)? };
+    if options.no_probe {
+        return Ok(());
+    }
+
+    let running = find_running_members(ensemble).map_err(|error| error.text)?;
     if running.is_empty() {
         return Ok(());
     }

@@ -12,7 +12,6 @@ mod listeners;
 mod liveness;
 mod ports;
 mod recovery;
-pub(crate) mod running_members;
 mod settings;
 pub(crate) mod signals;
 pub(crate) mod survivor;

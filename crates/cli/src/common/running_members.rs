@@ -1,13 +1,14 @@
-//! Finds the other members that still run, before an operator's command gives them up.
+//! Finds the other members that still run, for the commands that need a stopped ensemble.
 
 use std::time::Duration;
 
+use command::CommandResult;
+use config::Ensemble;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::config::Ensemble;
-use crate::runtime::single_threaded;
+use super::runtime::event_loop;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -15,8 +16,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 ///
 /// # Errors
 /// Returns an error if no runtime can be created.
-pub fn find_running_members(ensemble: &Ensemble) -> std::io::Result<Vec<String>> {
-    let runtime = single_threaded()?;
+pub fn find_running_members(ensemble: &Ensemble) -> CommandResult<Vec<String>> {
+    let runtime = event_loop()?;
     let mut probes = JoinSet::new();
 
     let membership = &ensemble.membership;
