@@ -18,7 +18,10 @@ fn the_highest_counter_leaves_equal_trees_under_either_leader() {
         Ok(client.delete("/q/rookeeper-interim").await?)
     })
     .unwrap();
-    assert_eq!(here.stdout("rookeeper create -s /q/a-"), "/q/a-2147483647\n");
+    here.expect("rookeeper create -s /q/a-", 1, "/q/a-");
+    here.expect("rookeeper lock /q -- true", 125, "BadArguments");
+    here.stdout("rookeeper create /q/plain");
+    assert_eq!(here.stdout("rookeeper ls /q"), "plain\n");
     ensemble.assert_same_tree(&[1, 2]).unwrap();
     let doctor = format!("rookeeper doctor {}/zoo.cfg", ensemble.folder(2).display());
     let report = here.run(&doctor, 1).stdout;
@@ -27,5 +30,7 @@ fn the_highest_counter_leaves_equal_trees_under_either_leader() {
     ensemble[1].restart_as(Kind::rookeeper()).unwrap();
     ensemble[2].restart_as(JAVA).unwrap();
     assert_eq!(here.stdout("rookeeper create -s /q/b-"), "/q/b-2147483647\n");
+    here.expect("rookeeper lock /q -- true", 125, "sequence numbers are exhausted");
+    assert_eq!(here.stdout("rookeeper ls /q"), "b-2147483647\nplain\n");
     ensemble.assert_same_tree(&[1, 2]).unwrap();
 }

@@ -204,8 +204,8 @@ export default {
   "make it writable, or a restart would begin with outdated members": "请使其可写，否则重启后会使用过时的成员列表",
   "the sequence counter of {path} has used {count}% of its range; {Remedy}": "{path} 的顺序计数器已用掉 {count}% 的范围；{Remedy}",
   "the sequence counter of {path} is {count}; {Remedy}": "{path} 的顺序计数器已达 {count}；{Remedy}",
-  "sequential names repeat from 2147483647 on, and two clients can then hold one lock":
-    "顺序节点的名称从 2147483647 起会重复，届时两个客户端可能同时持有一把锁",
+  "sequential creates fail from 2147483647 on, or repeat their names under a Java leader":
+    "从 2147483647 起，创建顺序节点会失败；如果 Leader 是 Java，则节点名称会重复",
   "replace that znode as {page} says": "请按 {page} 的说明替换该节点",
   "it is low on memory, and refuses writes that add data": "内存不足，正在拒绝使数据增长的写入",
   "delete znodes, or give it more": "请删除节点或增加内存",

@@ -6,8 +6,8 @@
 //! # Invariants
 //! - A [`WaiterNode`] belongs to one session. It is deleted when dropped, and never adopted by a
 //!   later session.
-//! - Sequence numbers are compared by wrapping difference, because they turn negative after 2^31
-//!   (ZOOKEEPER-4706).
+//! - No waiter of this library has an exhausted number. Those of other libraries may, so numbers are
+//!   compared by wrapping difference (ZOOKEEPER-4706).
 
 use rookeeper_client::{DeleteError, ReadError, RequestError, Zxid};
 
@@ -16,9 +16,10 @@ use crate::internal::owned_node::OwnedNode;
 use crate::locks::kind_check::KindCheck;
 use crate::sessions::{SessionHandle, join, name_of};
 
-/// One million below the point where sequence numbers turn negative, which other libraries sort
-/// first (ZOOKEEPER-4706).
+/// One million below the end of the sequence numbers.
 const SEQUENCE_WARN_THRESHOLD: i32 = i32::MAX - 1_000_000;
+
+const EXHAUSTED: &str = "its sequence numbers are exhausted; delete the znode while it is unused";
 
 /// A waiter, parsed from its znode's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,13 +82,22 @@ impl WaiterNode {
         let number = Waiter::parse(name, &[marker]).map(|waiter| waiter.number);
         let number = number
             .ok_or_else(|| Error::foreign(&created.path, "the name has no sequence number"))?;
+        let node =
+            WaiterNode::at(session, dir, (created.path, created.stat.czxid), number, kind_check);
+
+        // Apache ZooKeeper repeats the highest number, and also the negative ones that it gives to
+        // concurrent creates. Two waiters would then both be first (C-223).
+        if !(0..i32::MAX).contains(&number) {
+            node.delete().await?;
+            return Err(Error::foreign(dir, EXHAUSTED));
+        }
         if number > SEQUENCE_WARN_THRESHOLD {
             tracing::warn!(
-                "sequence numbers almost exhausted under {dir}; Curator and kazoo misorder negative ones, so delete the znode while it is unused"
+                "sequence numbers almost exhausted under {dir}; delete the znode while it is unused"
             );
         }
 
-        Ok(WaiterNode::at(session, dir, (created.path, created.stat.czxid), number, kind_check))
+        Ok(node)
     }
 
     /// Creates a znode with another marker and the same sequence number and fencing token as

@@ -1,5 +1,5 @@
-//! Sequence counters that approach their end. There the names of sequential znodes repeat, so two
-//! clients can hold one lock (C-223).
+//! Sequence counters that approach their end. There sequential creates fail, so no client can take
+//! a lock (C-223).
 
 use formats::finding::{Finding, Kind};
 use node::Visibility;
@@ -12,8 +12,8 @@ const EXHAUSTED_PERCENT: i64 = 99;
 /// Bounds the report. Each znode that is replaced makes room for the next.
 const FINDINGS_MAX: usize = 8;
 
-const REMEDY: &str = "sequential names repeat from 2147483647 on, and two clients can then hold one \
-    lock; replace that znode as docs/operations/troubleshooting.md#a-high-sequence-counter says";
+const REMEDY: &str = "sequential creates fail from 2147483647 on, or repeat their names under a Java \
+    leader; replace that znode as docs/operations/troubleshooting.md#a-high-sequence-counter says";
 
 /// Without a `visibility`, the findings have whole paths.
 pub(crate) fn check(tree: &Tree, visibility: Option<Visibility<'_>>) -> Vec<Finding> {

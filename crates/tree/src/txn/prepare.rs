@@ -317,6 +317,11 @@ impl Preparer<'_> {
         let mut parent = overlay.node(self.tree, parent_path)?;
         self.check_permission(Perms::CREATE, &parent.acl)?;
 
+        // The counter stays at its maximum. Equal numbers would give two clients one lock (C-223).
+        if mode.is_sequential() && parent.stat().cversion == i32::MAX {
+            return Err(ErrorCode::BadArguments);
+        }
+
         // The path is validated with its sequence number, which makes `/queue/` a valid request.
         let path = if mode.is_sequential() {
             Text::Owned(format!("{}{:010}", create.path, parent.stat().cversion))
