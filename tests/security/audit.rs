@@ -4,9 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use harness::client::{Session, create_body};
-use harness::ensemble::Ensemble;
+use harness::ensemble::{Ensemble, TIMEOUT};
+use harness::small_disk::SmallDisk;
 use harness::standalone::{folder, settings, start};
-use harness::{Kind, Release, Server, Settings, assert_soon, ours};
+use harness::{Kind, Release, Server, Settings, assert_soon, ours, wait_until};
 use rustix::process::Signal;
 use wire::{
     Acl, CheckVersionRequest, CreateMode, CreateRequest, DeleteRequest, Id, OpCode, Perms,
@@ -180,4 +181,28 @@ fn audit_settings_are_honored_or_stop_the_start() {
     let events: Vec<&str> =
         lines.iter().map(|it| it.split_once("operation=server").unwrap().1).collect();
     assert_eq!(events, ["Start result=failure", "Start result=success", "Stop result=invoked"]);
+}
+
+#[test]
+fn lines_wait_while_the_disk_is_full() {
+    const WRITES: usize = 300;
+    let (folder, mount) = (folder(), folder());
+    let disk = SmallDisk::mount(mount.path(), 1).unwrap();
+    let path = disk.path().join("audit.log");
+    let lines = format!("audit.enable=true\nrookeeper.audit.file={}", path.display());
+    let server = start(&settings(&folder).line(lines));
+    let mut session = Session::open(server.addr(), 30_000).unwrap();
+
+    disk.fill(0).unwrap();
+    for _ in 0..WRITES {
+        session.create("/n", b"", CreateMode::PersistentSequential).unwrap();
+    }
+    server.wait_for_log("No space left").unwrap();
+    disk.free_space().unwrap();
+
+    let creates = || {
+        let log = fs::read_to_string(&path).unwrap();
+        log.lines().filter(|line| line.contains("\toperation=create\t")).count()
+    };
+    wait_until("all lines are written", TIMEOUT, || Ok(creates() == WRITES)).unwrap();
 }

@@ -93,6 +93,8 @@ kinds! {
     MemoryLow = "memory-low", Error;
     /// The limits file has an error.
     LimitsFileInvalid = "limits-file-invalid", Error;
+    /// The audit log's queue has overflowed within the last hour.
+    AuditLinesDropped = "audit-lines-dropped", Note;
     /// The member has given up transactions that may have been acknowledged.
     WritesLost = "writes-lost", Error;
     /// The member has recently set files aside.

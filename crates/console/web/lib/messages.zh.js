@@ -206,6 +206,8 @@ export default {
   "the sequence counter of {path} is {count}; {Remedy}": "{path} 的顺序计数器已达 {count}；{Remedy}",
   "sequential creates fail from 2147483647 on, or repeat their names under a Java leader":
     "从 2147483647 起，创建顺序节点会失败；如果 Leader 是 Java，则节点名称会重复",
+  "the audit log has lost lines within the last hour; {Remedy}": "审计日志在最近一小时内丢失了记录；{Remedy}",
+  "free space on its disk, or move it to a faster one": "请释放其所在磁盘的空间，或把它移到更快的磁盘上",
   "replace that znode as {page} says": "请按 {page} 的说明替换该节点",
   "it is low on memory, and refuses writes that add data": "内存不足，正在拒绝使数据增长的写入",
   "delete znodes, or give it more": "请删除节点或增加内存",

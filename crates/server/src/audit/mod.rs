@@ -39,7 +39,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// A running audit log. Dropping it writes what is still queued.
 pub(crate) struct AuditLog {
     queue: Arc<RecordQueue>,
-    /// Locked only during the core's turn and at the end.
+    /// Locked during the core's turn, at the end, and briefly for the findings.
     pub(crate) tracker: Arc<Mutex<Tracker>>,
 }
 

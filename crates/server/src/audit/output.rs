@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use jiff::Timestamp;
 use platform::file::{is_at, write_options};
@@ -14,16 +15,17 @@ use super::record::{Actor, Event, Record, Verdict};
 /// The size of the records in one write to the file.
 const CHUNK_BYTES: usize = 64 << 10;
 
+/// The pause before a failed write is repeated.
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
 pub(super) struct Output {
     file: Option<AuditFile>,
     server_user: String,
-    /// The number of lost lines that the audit log does not mention yet.
-    lost: u64,
 }
 
 impl Output {
     pub(super) fn open(file: Option<&Path>, server_user: String) -> io::Result<Output> {
-        Ok(Output { file: file.map(AuditFile::open).transpose()?, server_user, lost: 0 })
+        Ok(Output { file: file.map(AuditFile::open).transpose()?, server_user })
     }
 
     pub(super) fn run(mut self, queue: &RecordQueue) {
@@ -40,43 +42,27 @@ impl Output {
             bytes %= CHUNK_BYTES;
             is_full
         };
-        records.split_inclusive(ends_chunk).for_each(|chunk| self.write(chunk));
+        for chunk in records.split_inclusive(ends_chunk) {
+            let line = |it: &Record| (it.time, it.verdict, it.fields(&self.server_user));
+            self.write(chunk.iter().map(line).collect());
+        }
 
         if dropped > 0 {
             tracing::error!(
                 count = dropped,
                 "audit lines dropped; the log is not written fast enough"
             );
-            self.lost += dropped;
-            self.write(&[]);
+            let event = Event::new("auditLinesDropped", None);
+            let gap = Record::new(Actor::Server(None), event, Verdict::Failure);
+            let fields = format!("{}\tcount={dropped}", gap.fields(&self.server_user));
+            self.write(vec![(gap.time, gap.verdict, fields)]);
         }
     }
 
-    /// Writes the records, after a line for any that were lost before them.
-    fn write(&mut self, records: &[Record]) {
-        let gap = (self.lost > 0).then(|| {
-            let event = Event::new("auditLinesDropped", None);
-            let record = Record::new(Actor::Server(None), event, Verdict::Failure);
-            let fields = format!("{}\tcount={}", record.fields(&self.server_user), self.lost);
-            (record.time, record.verdict, fields)
-        });
-        let lines = records.iter().map(|it| (it.time, it.verdict, it.fields(&self.server_user)));
-        let lines = gap.into_iter().chain(lines);
-
-        let written = match &mut self.file {
-            Some(file) => file.append(&lines.map(with_prefix).collect::<String>()),
-            None => {
-                lines.for_each(|(_, verdict, fields)| log(verdict, &fields));
-                Ok(())
-            }
-        };
-
-        match written {
-            Ok(()) => self.lost = 0,
-            Err(error) => {
-                self.lost += records.len() as u64;
-                tracing::error!(count = self.lost, %error, "audit lines dropped; cannot write the file");
-            }
+    fn write(&mut self, lines: Vec<(Timestamp, Verdict, String)>) {
+        match &mut self.file {
+            Some(file) => file.append(&lines.into_iter().map(with_prefix).collect::<String>()),
+            None => lines.iter().for_each(|(_, verdict, fields)| log(*verdict, fields)),
         }
     }
 }
@@ -97,25 +83,47 @@ fn with_prefix((time, verdict, fields): (Timestamp, Verdict, String)) -> String 
 struct AuditFile {
     path: PathBuf,
     file: File,
-    /// True after a failed write, which may have left part of a line.
-    is_torn: bool,
 }
 
 impl AuditFile {
     fn open(path: &Path) -> io::Result<AuditFile> {
         let file = write_options(0o640).create(true).append(true).open(path)?;
-        Ok(AuditFile { path: path.to_owned(), file, is_torn: false })
+        Ok(AuditFile { path: path.to_owned(), file })
     }
 
-    fn append(&mut self, lines: &str) -> io::Result<()> {
+    /// Tries until the lines are written or the process ends. Later ones wait in the queue.
+    fn append(&mut self, lines: &str) {
+        let mut written = 0;
+        let mut has_failed = false;
+
+        while let Err(error) = self.write_rest(lines.as_bytes(), &mut written) {
+            if !std::mem::replace(&mut has_failed, true) {
+                tracing::error!(%error, "cannot write the audit log; its lines wait in memory");
+            }
+            std::thread::sleep(RETRY_INTERVAL);
+        }
+
+        if has_failed {
+            tracing::info!("the audit log is written again");
+        }
+    }
+
+    /// Continues after `written` bytes, because a full disk may have taken a part of a line.
+    fn write_rest(&mut self, lines: &[u8], written: &mut usize) -> io::Result<()> {
         if !is_at(&self.file, &self.path) {
             *self = AuditFile::open(&self.path)?;
+
+            // The new file begins with a whole line.
+            let last_end = lines[..*written].iter().rposition(|byte| *byte == b'\n');
+            *written = last_end.map_or(0, |at| at + 1);
         }
-        if std::mem::replace(&mut self.is_torn, true) {
-            self.file.write_all(b"\n")?;
+
+        while *written < lines.len() {
+            match self.file.write(&lines[*written..])? {
+                0 => return Err(io::ErrorKind::WriteZero.into()),
+                count => *written += count,
+            }
         }
-        self.file.write_all(lines.as_bytes())?;
-        self.is_torn = false;
         Ok(())
     }
 }
@@ -141,7 +149,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (path, queue) = (folder.path().join("audit"), RecordQueue::new(1));
         ["a", "b", "c"].into_iter().for_each(|operation| queue.push(record(operation)));
-        assert!(!queue.close(std::time::Duration::ZERO));
+        assert!(queue.has_overflowed());
+        assert!(!queue.close(Duration::ZERO));
         Output::open(Some(&path), "zk".into()).unwrap().run(&queue);
         assert_eq!(
             lines(&path),
@@ -152,18 +161,18 @@ mod tests {
     /// Windows cannot move a directory that has an open file.
     #[cfg(unix)]
     #[test]
-    fn a_moved_file_is_replaced_and_failed_writes_are_counted() {
+    fn a_failed_write_is_continued_with_a_whole_line_in_a_new_file() {
         let folder = tempfile::tempdir().unwrap();
         let (dir, moved) = (folder.path().join("logs"), folder.path().join("moved"));
         fs::create_dir(&dir).unwrap();
-        let mut output = Output::open(Some(&dir.join("audit")), "zk".into()).unwrap();
-        output.write(&[record("a")]);
+        let mut file = AuditFile::open(&dir.join("audit")).unwrap();
+        let mut written = 6;
+
         fs::rename(&dir, &moved).unwrap();
-        output.write(&[record("b")]);
+        file.write_rest(b"one\ntwo\n", &mut written).unwrap_err();
         fs::create_dir(&dir).unwrap();
-        output.write(&[record("c")]);
-        assert_eq!(lines(&moved.join("audit")), ["a\tresult=success"]);
-        let after = ["auditLinesDropped\tresult=failure\tcount=1", "c\tresult=success"];
-        assert_eq!(lines(&dir.join("audit")), after);
+        file.write_rest(b"one\ntwo\n", &mut written).unwrap();
+
+        assert_eq!(fs::read_to_string(dir.join("audit")).unwrap(), "two\n");
     }
 }

@@ -1,10 +1,13 @@
 //! The bounded queue between the core's turn and the audit thread.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
 use super::record::Record;
+
+/// How long an overflow is reported after its last dropped record.
+const OVERFLOW_LIFETIME: Duration = Duration::from_secs(3600);
 
 pub(super) struct RecordQueue {
     state: Mutex<State>,
@@ -18,6 +21,8 @@ struct State {
     bytes: usize,
     /// The number of records that were dropped after `records`.
     dropped: u64,
+    /// When a record was last dropped.
+    dropped_at: Option<Instant>,
     is_closed: bool,
     is_drained: bool,
 }
@@ -32,6 +37,7 @@ impl RecordQueue {
         let mut state = self.state.lock();
         if state.bytes >= self.bytes_max {
             state.dropped += 1;
+            state.dropped_at = Some(Instant::now());
             return;
         }
         let is_shared =
@@ -39,6 +45,11 @@ impl RecordQueue {
         state.bytes += record.event.bytes() + if is_shared { 0 } else { record.actor.bytes() };
         state.records.push(record);
         self.changed.notify_all();
+    }
+
+    /// True if a record was recently dropped.
+    pub(super) fn has_overflowed(&self) -> bool {
+        self.state.lock().dropped_at.is_some_and(|at| at.elapsed() < OVERFLOW_LIFETIME)
     }
 
     /// Waits for records, and returns them with the number that were dropped after them. Returns

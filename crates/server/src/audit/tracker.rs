@@ -89,6 +89,11 @@ pub(crate) struct Tracker {
 }
 
 impl Tracker {
+    /// True if a record was recently dropped.
+    pub(crate) fn has_overflowed(&self) -> bool {
+        self.queue.has_overflowed()
+    }
+
     pub(super) fn new(queue: Arc<RecordQueue>, bytes_max: usize) -> Tracker {
         Tracker {
             queue,

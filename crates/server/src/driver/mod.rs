@@ -167,6 +167,8 @@ pub(crate) struct Driver {
     pub(crate) mode: watch::Sender<ServerMode>,
     /// The secret, for tasks that read it without the lock.
     secret: Mutex<Option<wire::Secret>>,
+    /// The tracker of the state, for the findings.
+    audit: Option<Arc<Mutex<Tracker>>>,
     /// The connections to other members; `None` if standalone.
     pub(crate) links: Option<PeerLinks>,
 }
@@ -193,7 +195,7 @@ impl Driver {
             recorder: metrics.recorder(),
             quorum_metrics: QuorumMetrics::default(),
             state_log: StateLog::new(clock.mono_ms()),
-            audit,
+            audit: audit.clone(),
         };
 
         // As in Java, the transactions that the start has replayed count too.
@@ -218,8 +220,14 @@ impl Driver {
             has_progress: AtomicBool::new(false),
             mode,
             secret,
+            audit,
             links,
         }
+    }
+
+    /// True if the audit log has recently dropped a line.
+    pub(crate) fn has_audit_overflowed(&self) -> bool {
+        self.audit.as_ref().is_some_and(|tracker| tracker.lock().has_overflowed())
     }
 
     /// The ensemble's secret, once this server has it.

@@ -19,9 +19,16 @@ pub(super) fn check(driver: &Driver, services: &Services) -> Vec<Finding> {
         check_passwords(driver),
         check_memory(driver),
         check_limits_file(services),
+        check_audit(driver),
         kept.and_then(|kept| check_kept_files(kept, driver.clock.now().wall_ms)),
     ];
     findings.into_iter().flatten().chain(check_refused_callers(driver)).collect()
+}
+
+fn check_audit(driver: &Driver) -> Option<Finding> {
+    let problem = "the audit log has lost lines within the last hour";
+    let remedy = "free space on its disk, or move it to a faster one";
+    driver.has_audit_overflowed().then(|| Finding::new(Kind::AuditLinesDropped, problem, remedy))
 }
 
 fn check_own_refusal(driver: &Driver) -> Option<Finding> {
