@@ -316,6 +316,36 @@ fn a_killed_supervisor_leaves_nothing_of_its_job() -> Result<()> {
     })
 }
 
+#[test]
+fn the_job_of_a_stopped_supervisor_is_dead_when_the_next_one_starts() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        let holder = trial.spawn_working("--timeout 4", &script_with_program(""))?;
+        let successor = trial.spawn_successor(1)?;
+
+        holder.signal(Signal::STOP)?;
+        let outcome = expect_alone(successor);
+        holder.signal(Signal::CONT)?;
+
+        outcome?;
+        expect("exit code", &holder.finish()?.0.code(), &Some(125))
+    })
+}
+
+#[test]
+fn a_worker_in_the_process_group_keeps_the_lock() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        let worker = "flock busy sh -c 'echo started; until [ -e done ]; do sleep 0.1; done' &";
+        let mut holder = trial.spawn_working("", worker)?;
+        let successor = trial.spawn_successor(0)?;
+
+        holder.wait_for_line("waiting for the rest of its process group")?;
+        fs::write(trial.server.folder().join("done"), "")?;
+
+        expect_alone(successor)?;
+        expect("exit code", &holder.finish()?.0.code(), &Some(0))
+    })
+}
+
 /// At a terminal, `timeout -s KILL` takes the command too, and orphans what `su` has started.
 #[test]
 fn a_killed_supervisor_leaves_no_orphan_of_its_job() -> Result<()> {

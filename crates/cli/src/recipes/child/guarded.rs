@@ -3,6 +3,9 @@
 use std::ffi::OsString;
 use std::io;
 use std::process::{Command, ExitCode};
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
 
 use command::{CommandError, CommandResult, eprint_line};
 use platform::process::{ProcessTree, run_guarded};
@@ -14,7 +17,7 @@ use super::{NOT_FOUND, NOT_STARTED};
 #[derive(clap::Args)]
 pub struct Guarded {
     /// Process id of the parent.
-    #[arg(required_unless_present = "kill", requires = "command")]
+    #[arg(required_unless_present_any = ["kill", "timer"], requires = "command")]
     parent: Option<u32>,
     /// The parent has a watcher for the command and its descendants.
     #[arg(long)]
@@ -25,6 +28,10 @@ pub struct Guarded {
     /// The mark in the environment of that command's processes.
     #[arg(long, requires = "kill")]
     mark: Option<u64>,
+    /// Wait instead until standard input ends, or until the milliseconds on its last line have
+    /// passed. The watcher runs this.
+    #[arg(long, conflicts_with_all = ["parent", "kill"])]
+    timer: bool,
     #[arg(last = true)]
     command: Vec<OsString>,
 }
@@ -32,6 +39,10 @@ pub struct Guarded {
 impl Guarded {
     /// Runs the command, on Unix in place of this process. Returns the exit code.
     pub fn run(&self) -> CommandResult<ExitCode> {
+        if self.timer {
+            wait_for_deadline();
+            return Ok(ExitCode::SUCCESS);
+        }
         if let Some((id, mark)) = self.kill.zip(self.mark) {
             ProcessTree::kill_abandoned(id, mark);
             return Ok(ExitCode::SUCCESS);
@@ -51,5 +62,19 @@ impl Guarded {
                 if error.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_STARTED };
             CommandError::new(format!("{}: {error}", program.display())).with_exit_code(code)
         })
+    }
+}
+
+/// The supervisor renews the time, unless it is stopped or gone.
+fn wait_for_deadline() {
+    let (sender, renewals) = mpsc::sync_channel(1);
+    thread::spawn(move || {
+        let lines = io::stdin().lines().map_while(Result::ok);
+        lines.filter_map(|line| line.parse().ok()).try_for_each(|ms| sender.send(ms))
+    });
+
+    let mut left = Duration::MAX;
+    while let Ok(ms) = renewals.recv_timeout(left) {
+        left = Duration::from_millis(ms);
     }
 }

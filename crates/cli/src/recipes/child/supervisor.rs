@@ -3,7 +3,9 @@
 //! # Invariants
 //! - The caller releases its lock only after `run` returns. Once the job is told to stop, that is
 //!   after all its descendants have exited.
-//! - A command that ends by itself leaves its descendants alone, since they may be daemons.
+//! - If a command ends by itself, the job lasts until its process group is empty. Other descendants
+//!   are daemons, and are left alone.
+//! - If this process is stopped, the watcher kills the job when the session can expire.
 //! - A signal is the command's to interpret: it may reload, or take long to shut down. Its grace
 //!   period begins only when it has exited, or with SIGTERM if `--grace` is given.
 
@@ -38,8 +40,11 @@ const REAP_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check whether a job that is being stopped has ended.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How long processes may survive SIGKILL before that is reported.
+/// How long processes may survive SIGKILL, or the command, before that is reported.
 const SURVIVOR_NOTICE_DELAY: Duration = Duration::from_secs(2);
+
+const WORKERS_LEFT: &str = "the command has exited; waiting for the rest of its process group, which a \
+    daemon can leave with setsid";
 
 const NO_CONTACT: &str =
     "the session is about to expire; stopping the command before another client takes over";
@@ -73,6 +78,9 @@ pub(super) struct Supervisor<'c> {
     /// When SIGKILL was sent first.
     killed_at: Option<Instant>,
     has_reported_survivors: bool,
+    /// When the command has exited.
+    exited_at: Option<Instant>,
+    has_reported_workers: bool,
 }
 
 impl<'c> Supervisor<'c> {
@@ -88,6 +96,8 @@ impl<'c> Supervisor<'c> {
             stopping_since: None,
             killed_at: None,
             has_reported_survivors: false,
+            exited_at: None,
+            has_reported_workers: false,
         }
     }
 
@@ -111,6 +121,10 @@ impl<'c> Supervisor<'c> {
         let (mut signals, _forwarding) = self.context.forward_signals();
         let mut exit = None;
         let status = loop {
+            if let Some(left) = self.time_until_deadline() {
+                job.tree.set_deadline(left);
+            }
+
             // A signal or a loss comes before the exit that it may have caused.
             tokio::select! {
                 biased;
@@ -124,7 +138,7 @@ impl<'c> Supervisor<'c> {
 
             self.kill_if_due(&job.tree);
             if let Some(status) = exit
-                && (self.stopping_since.is_none() || !job.tree.has_survivors())
+                && !self.has_processes_left(&job.tree)
             {
                 break status;
             }
@@ -133,6 +147,30 @@ impl<'c> Supervisor<'c> {
         job.tree.reap_orphans();
         job.drain_output(signals.recv()).await?;
         Ok(if self.is_lost { ChildExit::Lost } else { ChildExit::Exited(exit_code(status)) })
+    }
+
+    /// True if the job goes on, although its command has exited.
+    fn has_processes_left(&mut self, tree: &ProcessTree) -> bool {
+        if self.stopping_since.is_some() {
+            return tree.has_survivors();
+        }
+        if self.policy == StopPolicy::Leave || !tree.has_workers() {
+            return false;
+        }
+
+        if self.exited_at.is_some_and(|at| at.elapsed() > SURVIVOR_NOTICE_DELAY)
+            && !std::mem::replace(&mut self.has_reported_workers, true)
+        {
+            report_without_blocking(WORKERS_LEFT);
+        }
+        true
+    }
+
+    /// When the watcher is to kill the job. A `--grace` that has begun may last longer than the
+    /// session. With less than the notice left, this process is about to stop the job itself.
+    fn time_until_deadline(&self) -> Option<Duration> {
+        let until_kill = self.time_until_kill().unwrap_or_else(|| Self::notice(&self.client));
+        self.stops_job().then(|| self.client.time_until_expiry().max(until_kill))
     }
 
     /// The time that a job has between SIGTERM and the session's deadline.
@@ -200,11 +238,11 @@ impl<'c> Supervisor<'c> {
         self.has_other_signal |= matches!(signal, JobSignal::Other(_));
         let JobSignal::Terminating(signal) = signal else { return };
         self.has_terminating_signal = true;
-        if signal == Signal::Terminate {
-            self.is_terminated = true;
-            if matches!(self.policy, StopPolicy::KillAfter(_)) {
-                self.begin_grace();
-            }
+        self.is_terminated |= signal == Signal::Terminate;
+
+        let has_grace = matches!(self.policy, StopPolicy::KillAfter(_));
+        if self.exited_at.is_some() || signal == Signal::Terminate && has_grace {
+            self.begin_grace();
         }
     }
 
@@ -212,6 +250,7 @@ impl<'c> Supervisor<'c> {
         if self.policy == StopPolicy::Leave {
             return;
         }
+        self.exited_at = Some(Instant::now());
 
         if self.is_terminated || self.has_terminating_signal {
             self.begin_grace();
@@ -245,8 +284,10 @@ impl<'c> Supervisor<'c> {
     }
 
     fn poll_interval(&self) -> Duration {
-        if self.stopping_since.is_none() || self.has_reported_survivors {
-            return REAP_INTERVAL;
+        let is_ending = self.stopping_since.is_some() || self.exited_at.is_some();
+        if !is_ending || self.has_reported_survivors {
+            // The watcher's deadline must be renewed well within the session timeout.
+            return REAP_INTERVAL.min(Self::notice(&self.client).max(STOP_POLL_INTERVAL));
         }
 
         let until_kill = self.time_until_kill().filter(|_| self.killed_at.is_none());

@@ -1,10 +1,11 @@
 //! Child processes on Unix.
 
 use std::ffi::OsStr;
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt, parent_id};
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
 
 use rustix::process::{self as system, Pid};
 
@@ -89,7 +90,7 @@ impl Guard {
     pub fn new(id: u32) -> io::Result<Guard> {
         let mut guard = Guard::unwatched(id)?;
         if !cfg!(linux) {
-            guard.watch(&format!("kill -s KILL {id}"))?;
+            guard.watch(&format!("read -r line; kill -s KILL {id}"))?;
         }
         Ok(guard)
     }
@@ -98,10 +99,11 @@ impl Guard {
     pub(super) fn of_job(id: u32, mark: u64, has_own_group: bool) -> io::Result<Guard> {
         let mut guard = Guard::unwatched(id)?;
         if has_shell() {
-            // The shell's `kill` also works if this program has been removed meanwhile.
+            // The shell's `read` and `kill` also work if this program has been removed meanwhile.
             let group = if has_own_group { format!("-{id}") } else { String::new() };
             guard.watch(&format!(
-                "\"$PROGRAM\" guarded --kill {id} --mark {mark}; kill -s KILL -- {group} {id}"
+                "\"$PROGRAM\" guarded --timer || while read -r line; do :; done; \
+                 \"$PROGRAM\" guarded --kill {id} --mark {mark}; kill -s KILL -- {group} {id}"
             ))?;
         }
         Ok(guard)
@@ -111,22 +113,36 @@ impl Guard {
         Ok(Guard { pid: to_pid(id).ok_or(io::ErrorKind::InvalidInput)?, watcher: None })
     }
 
-    /// Runs `action` when this process ends. The watcher is a shell in a group of its own, so that
-    /// it survives a signal to this process's group, or to all processes of this program.
-    fn watch(&mut self, action: &str) -> io::Result<()> {
+    /// Runs `script`, whose input ends with this process. The watcher is a shell in a group of its
+    /// own, so that it survives a signal to this process's group, or to all processes of this
+    /// program.
+    fn watch(&mut self, script: &str) -> io::Result<()> {
         // Linux marks the path of a program that an upgrade has replaced.
         let program = std::env::current_exe().unwrap_or_default();
         let bytes = program.as_os_str().as_bytes();
         let program = OsStr::from_bytes(bytes.strip_suffix(b" (deleted)").unwrap_or(bytes));
 
         let mut watcher = Command::new(SHELL);
-        watcher.args(["-c", &format!("trap '' HUP INT TERM; read -r line; {action}")]);
+        watcher.args(["-c", &format!("trap '' HUP INT TERM; {script}")]);
         // With the mark of an enclosing job, that job's watcher could kill this one too early.
         watcher.env("PROGRAM", program).env_remove(super::unix_tree::MARK_VARIABLE);
         watcher.process_group(0);
         watcher.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
-        self.watcher = Some(watcher.spawn().inspect_err(|_| self.send(Signal::Kill))?);
+        let watcher = watcher.spawn().inspect_err(|_| self.send(Signal::Kill))?;
+
+        // A stopped watcher must not block this process.
+        if let Some(input) = &self.watcher.insert(watcher).stdin {
+            rustix::io::ioctl_fionbio(input, true)?;
+        }
         Ok(())
+    }
+
+    /// Sends the watcher's timer a line with the milliseconds that are left.
+    pub(super) fn set_timer(&self, left: Duration) {
+        if let Some(mut input) = self.watcher.as_ref().and_then(|it| it.stdin.as_ref()) {
+            // An error means that the watcher is stopped or gone.
+            let _ = input.write(format!("{}\n", left.as_millis()).as_bytes());
+        }
     }
 
     /// Sends a signal to the child, which must not have been waited for.
@@ -139,8 +155,10 @@ impl Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         if let Some(watcher) = &mut self.watcher {
-            // An error means that the watcher is already gone.
-            let _ = watcher.kill().and_then(|()| watcher.wait());
+            // Its group also has its timer. An error means that both are already gone.
+            let group = Pid::from_child(watcher);
+            let _ = system::kill_process_group(group, system::Signal::KILL);
+            let _ = watcher.wait();
         }
     }
 }

@@ -134,6 +134,12 @@ impl ProcessTree {
         }
     }
 
+    /// Lets the watcher kill the job after this time, unless this is called again. That works also
+    /// while this process is stopped.
+    pub fn set_deadline(&self, left: Duration) {
+        self.guard.set_timer(left);
+    }
+
     /// Sends a signal to all processes, once to each.
     pub fn send(&self, signal: Signal) {
         self.send_raw(to_raw(signal));
@@ -221,6 +227,18 @@ impl ProcessTree {
 
         self.has_own_group && system::test_kill_process_group(self.guard.pid).is_ok()
             || !self.descendants_outside(None, Reach::All).is_empty()
+    }
+
+    /// True if a descendant runs in the command's process group, after the child was waited for.
+    #[must_use]
+    pub fn has_workers(&self) -> bool {
+        self.reap_orphans();
+        if self.has_own_group {
+            return system::test_kill_process_group(self.guard.pid).is_ok();
+        }
+
+        let is_in_group = |pid| system::getpgid(Some(pid)) == Ok(system::getpgrp());
+        self.descendants_outside(None, Reach::All).into_iter().any(is_in_group)
     }
 
     fn watcher(&self) -> Option<Pid> {

@@ -118,6 +118,15 @@ impl ProcessTree {
     /// Does nothing, for the same reason.
     pub fn reap_leftovers() {}
 
+    /// Does nothing, because there is no watcher.
+    pub fn set_deadline(&self, _left: std::time::Duration) {}
+
+    /// False: the descendants end with the child.
+    #[must_use]
+    pub fn has_workers(&self) -> bool {
+        false
+    }
+
     /// False: the descendants end with the child.
     #[must_use]
     pub fn has_survivors(&self) -> bool {
