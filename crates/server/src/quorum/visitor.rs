@@ -57,8 +57,10 @@ impl Visitor {
         let claim = Cell::new(None);
         let mut admission = pin!(wait_for_admission(context, &claim));
         let mut last_frame = BytesMut::new();
-        // A member that calls back may have no vote to send before it has got one.
-        let mut reply_at = Some(Instant::now() + REPLY_DELAY);
+
+        // A member that calls back may have no vote to send before it has got one. A server with a
+        // lower id votes first: a clone would otherwise find the leader, and displace the member.
+        let mut reply_at = (self.server > context.me).then(|| Instant::now() + REPLY_DELAY);
 
         let ground = loop {
             if let Some(vote) = self.take_last_vote(&mut last_frame)? {
