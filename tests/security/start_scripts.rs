@@ -87,7 +87,7 @@ fn settings_without_effect_get_a_warning() -> Result<()> {
          {doctor} -Dzookeeper.{PROVIDER} => 0 ! the SASL provider is registered, but no client
          {doctor} -Djava.security.properties=a => 0 this file is not read
          _JAVA_OPTIONS=$'-Dx=\\xff -Dzookeeper.skipACL=yes' {doctor} => 0 ACL checks are disabled
-         KAFKA_OPTS=@$PWD/gone {doctor} => 1 KAFKA_OPTS names a file of options that cannot be read
+         KAFKA_OPTS=@$PWD/gone {doctor} => 2 KAFKA_OPTS names a file of options that cannot be read
          JVMFLAGS=@$PWD {doctor} => 2 cannot be read
          echo @loop > loop; JVMFLAGS=@loop {doctor} => 2 nest too deeply
          JVMFLAGS='-Dpassword=a -s3cret' {doctor} => 0

@@ -7,11 +7,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use base::ServerId;
 use harness::ensemble::Ensemble;
 use harness::kdc::{Kdc, jaas_section};
 use harness::load::{self, Load};
 use harness::{JAVA, Kind, Server, Settings, ours, wait_until, workspace};
-use wire::{QuorumAuthPacket, QuorumAuthStatus};
+use wire::{ElectionGreeting, QuorumAuthPacket, QuorumAuthStatus};
 
 /// The switches, in the order of the rolling upgrade.
 const SWITCHES: [&str; 3] = ["enableSasl", "learnerRequireSasl", "serverRequireSasl"];
@@ -136,9 +137,16 @@ fn a_member_without_sasl_or_with_a_wrong_password_is_refused() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let (kinds, jaas) = (ours(3), digest_jaas("right-secret"));
     let mut ensemble = start(&kinds, folder.path(), 3, &jaas, None)?;
-    // The member with the smallest id only asks for callbacks.
-    ensemble[1].respawn_with(|it| with_switches(it, 0))?;
+
+    // Java with the smallest id only asks for a callback.
+    let mut greeting = Vec::new();
+    let addresses = vec![ensemble.peer_addrs(1)[1].to_string()];
+    ElectionGreeting { server: ServerId(1), addresses }.write(&mut greeting);
+    TcpStream::connect(ensemble.peer_addrs(2)[1])?.write_all(&greeting)?;
     ensemble[2].wait_for_log("it disconnected without authenticating")?;
+
+    ensemble[1].respawn_with(|it| with_switches(it, 0))?;
+    ensemble[3].wait_for_log("it did not authenticate")?;
     ensemble[1].respawn_with(|it| with_switches(it, 3))?;
     ensemble.wait_until_ready()?;
     assert_refused(&mut ensemble, 0, &jaas, "it did not authenticate")?;

@@ -8,8 +8,9 @@ use std::path::Path;
 
 use harness::client::Session;
 use harness::dir_checksum::dir_checksum;
+use harness::ensemble::TIMEOUT;
 use harness::standalone::{folder, settings, start};
-use harness::{Kind, Release, Server, Settings, StartFailure};
+use harness::{Kind, Release, Server, Settings, StartFailure, wait_until};
 use wire::CreateMode;
 
 /// Asserts that the start fails with `code` and `words`, and leaves the data unchanged. The server
@@ -102,6 +103,11 @@ fn a_directory_of_another_server_of_ours_is_named_with_its_process() {
     let folder = folder();
     let settings = settings(&folder);
     let first = start(&settings);
+
+    // The first server writes this file in the background.
+    let secret = first.files().join(storage::SECRET_FILE);
+    wait_until("the secret is stored", TIMEOUT, || Ok(secret.exists())).unwrap();
+
     let mut second = settings.clone();
     second.folder = folder.path().join("second");
     let pid = format!("process {}", first.pid());
