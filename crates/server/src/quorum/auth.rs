@@ -61,6 +61,10 @@ impl PeerAuth {
         }
     }
 
+    pub(super) fn is_required(&self) -> bool {
+        self.sasl.as_ref().is_some_and(|sasl| sasl.is_required)
+    }
+
     /// Authenticates an inbound connection, if the peer begins an exchange or one is required.
     pub(super) async fn accept(
         &self,

@@ -129,9 +129,23 @@ impl ElectionPort {
                 error.kind() == io::ErrorKind::UnexpectedEof && transport.tls().is_some();
             driver.links.iter().filter(|_| is_probe).for_each(|links| links.probes.probe_back());
         })?;
-        auth.accept_after_greeting(&transport, &mut rest).await?;
-
         let initiator = greeting.server;
+        let is_request = initiator < *me;
+        let identify = || identify(&transport, initiator, greeting.addresses.clone(), directory);
+        let call_back = || {
+            let claimed = claimed_endpoints(&greeting, directory);
+            self.deliver(initiator, Inbound::CallbackRequest(identify()?, claimed))
+        };
+
+        // Optional SASL waits for the caller's next bytes, and the caller waits for the callback.
+        if is_request && !auth.is_required() {
+            call_back()?;
+        }
+        auth.accept_after_greeting(&transport, &mut rest).await?;
+        if is_request && auth.is_required() {
+            call_back()?;
+        }
+
         if Inquiry::is_asker(initiator) {
             return inquiry::answer(transport, gate.fingerprint()).await;
         }
@@ -140,13 +154,7 @@ impl ElectionPort {
             return Err(io::Error::other(reason));
         }
 
-        let caller = identify(&transport, initiator, greeting.addresses.clone(), directory)?;
-        let is_request = initiator < *me;
-        if is_request {
-            let claimed = claimed_endpoints(&greeting, directory);
-            self.deliver(initiator, Inbound::CallbackRequest(caller.clone(), claimed))?;
-        }
-
+        let caller = identify()?;
         let listed = directory.endpoints(initiator, |peer| peer.election_port);
         directory.tls.check_caller(&transport, listed.iter().map(|it| it.host.name()))?;
 
