@@ -346,6 +346,19 @@ fn a_worker_in_the_process_group_keeps_the_lock() -> Result<()> {
     })
 }
 
+#[test]
+fn a_signal_that_ends_a_worker_fails_the_job() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        let mut holder = trial.spawn_working("", "sleep 200 & echo started")?;
+        holder.wait_for_line("waiting for the rest of its process group")?;
+
+        holder.signal(Signal::TERM)?;
+
+        let (status, output) = holder.finish()?;
+        expect(&output, &status.code(), &Some(143))
+    })
+}
+
 /// At a terminal, `timeout -s KILL` takes the command too, and orphans what `su` has started.
 #[test]
 fn a_killed_supervisor_leaves_no_orphan_of_its_job() -> Result<()> {

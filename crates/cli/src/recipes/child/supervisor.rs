@@ -81,6 +81,8 @@ pub(super) struct Supervisor<'c> {
     /// When the command has exited.
     exited_at: Option<Instant>,
     has_reported_workers: bool,
+    /// The signal that has cut short the work which the command has left.
+    interruption: Option<Signal>,
 }
 
 impl<'c> Supervisor<'c> {
@@ -98,6 +100,7 @@ impl<'c> Supervisor<'c> {
             has_reported_survivors: false,
             exited_at: None,
             has_reported_workers: false,
+            interruption: None,
         }
     }
 
@@ -146,7 +149,9 @@ impl<'c> Supervisor<'c> {
 
         job.tree.reap_orphans();
         job.drain_output(signals.recv()).await?;
-        Ok(if self.is_lost { ChildExit::Lost } else { ChildExit::Exited(exit_code(status)) })
+
+        let code = self.interruption.map_or_else(|| exit_code(status), Signal::exit_code);
+        Ok(if self.is_lost { ChildExit::Lost } else { ChildExit::Exited(code) })
     }
 
     /// True if the job goes on, although its command has exited.
@@ -240,6 +245,10 @@ impl<'c> Supervisor<'c> {
         self.has_terminating_signal = true;
         self.is_terminated |= signal == Signal::Terminate;
 
+        if self.exited_at.is_some() && self.stopping_since.is_none() {
+            self.interruption = Some(signal);
+        }
+
         let has_grace = matches!(self.policy, StopPolicy::KillAfter(_));
         if self.exited_at.is_some() || signal == Signal::Terminate && has_grace {
             self.begin_grace();
@@ -284,7 +293,8 @@ impl<'c> Supervisor<'c> {
     }
 
     fn poll_interval(&self) -> Duration {
-        let is_ending = self.stopping_since.is_some() || self.exited_at.is_some();
+        let has_just_exited = self.exited_at.is_some() && !self.has_reported_workers;
+        let is_ending = self.stopping_since.is_some() || has_just_exited;
         if !is_ending || self.has_reported_survivors {
             // The watcher's deadline must be renewed well within the session timeout.
             return REAP_INTERVAL.min(Self::notice(&self.client).max(STOP_POLL_INTERVAL));

@@ -186,11 +186,13 @@ impl ProcessTree {
         // SIGTSTP does nothing to a process in a session of its own.
         self.send_to_background(system::Signal::STOP);
 
+        // The command may have exited, and left workers.
+        let is_idle = || is_stopped(self.guard.pid) || !is_running(self.guard.pid);
         let started = Instant::now();
-        while !is_stopped(self.guard.pid) && started.elapsed() < SUSPEND_TIMEOUT {
+        while !is_idle() && started.elapsed() < SUSPEND_TIMEOUT {
             thread::sleep(SUSPEND_POLL_INTERVAL);
         }
-        if is_stopped(self.guard.pid) {
+        if is_idle() {
             JobSignal::suspend();
         }
 
