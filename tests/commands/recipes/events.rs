@@ -568,6 +568,26 @@ fn ctrl_z_suspends_all_of_a_job_under_two_locks_until_fg() -> Result<()> {
 }
 
 #[test]
+fn ctrl_z_suspends_the_wait_for_a_worker_until_fg() -> Result<()> {
+    for_each_row(Row::is_plain_lock, |trial| {
+        let folder = trial.server.folder();
+        let session = "mkfifo fifo; set -m; $BIN lock /r -- sh -c 'cat fifo &'; \
+            echo suspended; (echo > fifo &); fg";
+        fs::write(folder.join("session"), session)?;
+
+        let mut command = Runner::new("script");
+        command.args(["-qec", "bash session", "/dev/null"]).current_dir(folder);
+        command.env("BIN", &trial.binary).env("ROOKEEPER_SERVER", &trial.servers);
+        let mut terminal = ChildProcess::start(&mut command)?;
+        terminal.wait_for_line("waiting for the rest of its process group")?;
+        terminal.request("\x1a", "suspended")?;
+
+        let (status, output) = terminal.finish()?;
+        expect(&output, &status.code(), &Some(0))
+    })
+}
+
+#[test]
 fn an_idle_worker_keeps_no_zombie() -> Result<()> {
     for_each_row(
         |row| row.line == "queue take /r",

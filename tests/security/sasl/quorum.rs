@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{ErrorKind, Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
@@ -130,6 +130,25 @@ fn the_switches_are_turned_on_one_member_at_a_time() -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// The exchange never ends, so a callback that waits for it would never come.
+#[test]
+fn a_callback_does_not_wait_for_optional_sasl() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let ensemble = start(&ours(3), folder.path(), 1, &digest_jaas("right-secret"), None)?;
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    listener.set_nonblocking(true)?;
+
+    // No line has this id, so only the request can make a member dial the listener.
+    let mut request = Vec::new();
+    let addresses = vec![listener.local_addr()?.to_string()];
+    ElectionGreeting { server: ServerId(0), addresses }.write(&mut request);
+    QuorumAuthPacket { status: QuorumAuthStatus::InProgress, token: Some(&[]) }.write(&mut request);
+    let mut socket = TcpStream::connect(ensemble.peer_addrs(2)[1])?;
+    socket.write_all(&request)?;
+
+    wait_until("the member calls back", DEADLINE, || Ok(listener.accept().is_ok()))
 }
 
 #[test]

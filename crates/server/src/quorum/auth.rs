@@ -61,6 +61,7 @@ impl PeerAuth {
         }
     }
 
+    /// `quorum.auth.serverRequireSasl`.
     pub(super) fn is_required(&self) -> bool {
         self.sasl.as_ref().is_some_and(|sasl| sasl.is_required)
     }

@@ -129,15 +129,18 @@ impl ElectionPort {
                 error.kind() == io::ErrorKind::UnexpectedEof && transport.tls().is_some();
             driver.links.iter().filter(|_| is_probe).for_each(|links| links.probes.probe_back());
         })?;
+
         let initiator = greeting.server;
         let is_request = initiator < *me;
-        let identify = || identify(&transport, initiator, greeting.addresses.clone(), directory);
+        let identify_caller =
+            || identify(&transport, initiator, greeting.addresses.clone(), directory);
         let call_back = || {
             let claimed = claimed_endpoints(&greeting, directory);
-            self.deliver(initiator, Inbound::CallbackRequest(identify()?, claimed))
+            self.deliver(initiator, Inbound::CallbackRequest(identify_caller()?, claimed))
         };
 
-        // Optional SASL waits for the caller's next bytes, and the caller waits for the callback.
+        // With optional SASL, `accept` waits to see whether the caller begins an exchange. A caller
+        // without SASL sends nothing while it waits for the callback, so the callback goes first.
         if is_request && !auth.is_required() {
             call_back()?;
         }
@@ -154,7 +157,7 @@ impl ElectionPort {
             return Err(io::Error::other(reason));
         }
 
-        let caller = identify()?;
+        let caller = identify_caller()?;
         let listed = directory.endpoints(initiator, |peer| peer.election_port);
         directory.tls.check_caller(&transport, listed.iter().map(|it| it.host.name()))?;
 

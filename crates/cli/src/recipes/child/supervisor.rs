@@ -81,7 +81,8 @@ pub(super) struct Supervisor<'c> {
     /// When the command has exited.
     exited_at: Option<Instant>,
     has_reported_workers: bool,
-    /// The signal that has cut short the work which the command has left.
+    /// A terminating signal that arrived after the command had exited, while its workers still ran.
+    /// It gives the exit code, because the command's own would hide that their work is incomplete.
     interruption: Option<Signal>,
 }
 
