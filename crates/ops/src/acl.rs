@@ -14,6 +14,12 @@ pub fn parse(text: &str, report: fn(&str)) -> Vec<Acl<'static>> {
     text.split(',').filter_map(|entry| parse_entry(entry, report)).collect()
 }
 
+/// True if [`parse`] skips nothing.
+#[must_use]
+pub fn is_well_formed(text: &str) -> bool {
+    text.split(',').all(|entry| parse_entry_strictly(entry).is_ok())
+}
+
 /// Parses one entry, and rejects a malformed one.
 pub(crate) fn parse_entry_strictly(text: &str) -> Result<Acl<'static>, String> {
     let mut is_valid = true;

@@ -24,15 +24,23 @@ fn stop_on_error_skips_the_rest_of_a_script() {
 fn failures_that_apache_ignores_fail_with_json() {
     let workspace = Workspace::new();
     workspace.stdout("rookeeper create -p /a/b; rookeeper shell setAcl /a world:anyone:r");
-    for command in [
-        "setquota -n 0 /a",
-        "listquota /a",
-        "delquota /a",
-        "addauth unknown x",
-        "create /c x world:anyone:cdrwa,junk",
-    ] {
+    for command in ["setquota -n 0 /a", "listquota /a", "delquota /a", "addauth unknown x"] {
         workspace.run(&format!("rookeeper shell --json {command}"), 1);
         workspace.run(&format!("rookeeper shell {command}"), 0);
+    }
+}
+
+/// C-253
+#[test]
+fn an_acl_with_an_invalid_part_is_a_failure() {
+    let workspace = Workspace::new();
+    workspace.run("rookeeper shell --json create /c x world:anyone:cdrwa,junk", 1);
+    workspace.run("rookeeper stat /c", 1);
+
+    // The default mode applies the rest, as Apache's shell does.
+    for command in ["create /c x", "setAcl /c", "setAcl -R /c"] {
+        let script = format!("rookeeper shell {command} world:anyone:cdrwa,junk");
+        workspace.expect(&script, 1, "only the valid parts of the ACL were set");
     }
 }
 

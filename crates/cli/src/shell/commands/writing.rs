@@ -92,6 +92,14 @@ fn parse_acl(shell: &Shell, text: &str) -> CommandResult<Vec<Acl<'static>>> {
     Ok(acl)
 }
 
+/// Fails a command that has applied only the valid parts of this ACL (C-253).
+fn check_whole_acl(text: &str) -> CommandResult {
+    match acl::is_well_formed(text) {
+        true => Ok(()),
+        false => Err(CommandError::new("only the valid parts of the ACL were set")),
+    }
+}
+
 fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let client = shell.client()?;
     let ttl = ttl(args)?;
@@ -99,7 +107,8 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let data = data(shell, args, 2)?;
 
     // With `-file` there is no data argument, so the ACL comes one position earlier.
-    let acl = match args.words.get(if args.has(FILE_DATA.name) { 2 } else { 3 }) {
+    let acl_text = args.words.get(if args.has(FILE_DATA.name) { 2 } else { 3 });
+    let acl = match acl_text {
         Some(text) => parse_acl(shell, text)?,
         None => vec![Acl::world(Perms::ALL)],
     };
@@ -149,7 +158,7 @@ fn create(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
             return Err::<(), CreateError>(error).for_path(path);
         }
     }
-    Ok(())
+    acl_text.map_or(Ok(()), |text| check_whole_acl(text))
 }
 
 fn ttl(args: &ParsedArgs) -> CommandResult<Option<Duration>> {
@@ -229,7 +238,7 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         if failures > 0 {
             return Err(CommandError::new(format!("the ACL of {failures} znodes was not set")));
         }
-        return Ok(());
+        return check_whole_acl(args.word(2));
     }
 
     let stat =
@@ -237,5 +246,5 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     shell.print_output(
         CommandOutput::json_only(json!({ "path": path })).with_stat(&stat, args.has("s")),
     );
-    Ok(())
+    check_whole_acl(args.word(2))
 }
