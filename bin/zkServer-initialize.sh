@@ -63,4 +63,5 @@ if [ -n "$myid" ]; then
 else
     echo "No myid provided, be sure to specify it in $data_dir/myid if using non-standalone"
 fi
-touch "$data_dir/initialize"
+# An empty file would also let a replaced disk elect a member that lacks acknowledged writes.
+echo "new database" > "$data_dir/initialize"

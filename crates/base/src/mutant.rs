@@ -183,7 +183,8 @@ mutants! {
     DivergedFilesRemoved "a learner whose tree differed from the leader's does not keep its files"
     DiffUnchecked "a learner logs a DIFF that does not fit its tree"
     ForkIgnored "equal zxids count as equal history after empty members have elected a leader"
-    OldReportsCount "a voter that took no part in an election counts as intact"
+    EmptyVoterIsWitness "an empty voter completes the quorum of a leader that may be stale"
+    EmptyVoterGetsDiff "an empty voter logs a part of the history, and votes with it"
     UnknownEpochIsLost "a leader reports that it lacks an epoch of which it knows nothing"
 
     // Local sessions, read-only mode and online restore.

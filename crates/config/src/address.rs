@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 
 use node::zab::ClientAddress;
 
+use crate::members::dynamic::{ClientKeys, plan_client_keys};
 use crate::members::role::read_server_lines;
 use crate::settings::{Setting, Settings};
 use crate::topics::connections::{CLIENT_PORT, CLIENT_PORT_ADDRESS};
@@ -26,7 +27,25 @@ pub fn listen(
     let secure = address_by_keys(settings, &SECURE_PORT, &SECURE_PORT_ADDRESS, env)?;
     let (mine, ensemble) = read_server_lines(settings, dirs, env)?;
 
-    let [plain_part, secure_part] = mine.as_ref().map_or([None; 2], |it| it.address.clients());
+    let mut parts = mine.as_ref().map_or([None; 2], |it| it.address.clients());
+    let mut keys = [by_keys, secure];
+
+    // With a newer line, the ports are those that the rewrite of zoo.cfg would have left.
+    if let Some((old, new)) = mine.as_ref().zip(ensemble.as_ref())
+        && old.address != new.address
+    {
+        for (port, plan) in plan_client_keys(&old.address, &new.address).into_iter().enumerate() {
+            match plan {
+                ClientKeys::Keep | ClientKeys::Set(_) => {}
+                ClientKeys::Remove => {
+                    (keys[port], parts[port]) = (None, new.address.clients()[port])
+                }
+            }
+        }
+    }
+
+    let [by_keys, secure] = keys;
+    let [plain_part, secure_part] = parts;
     let line = mine.as_ref().map(|member| &member.setting);
     let plain = merge(by_keys, plain_part.zip(line), CLIENT_PORT.name, env)?;
     let secure = merge(secure, secure_part.zip(line), SECURE_PORT.name, env)?;

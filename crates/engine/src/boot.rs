@@ -198,13 +198,16 @@ pub fn boot<E>(
     let mut files = FilesAtStart {
         origin: recovered.origin,
         has_standalone_writes: directory.has_standalone_writes()?,
+        has_initialize_marker: directory.has_initialize_marker()?,
+        committed: directory.read_commit_point()?,
         identity: None,
         secret: read_secret(&directory)?,
     };
     let mut core = match settings.quorum.clone() {
         None => ServerCore::standalone(settings.core.clone(), &recovered.tree, now),
         Some(quorum) => {
-            let state = durable_state(&directory, &settings.recovery, &mut recovered, seed)?;
+            let state =
+                durable_state(&directory, &settings.recovery, &files, &mut recovered, seed)?;
             files.identity = state.identity;
             ServerCore::member(settings.core.clone(), &mut recovered.tree, now, quorum, state)
         }
@@ -270,7 +273,8 @@ fn take_history(
         return Ok(History::lost(retention));
     }
 
-    // No file shows which transactions are committed, so none counts as such yet.
+    // No transaction counts as committed yet. With the stored commit point, this member would
+    // refuse the TRUNC of a Java leader that has yet to apply it.
     let entries = pack_entries(tail.entries);
     let mut history = History::recovered(tail.base, entries, Zxid::ZERO, retention);
 
@@ -284,6 +288,7 @@ fn take_history(
 fn durable_state(
     directory: &DataDirectory,
     options: &RecoveryOptions,
+    files: &FilesAtStart,
     recovered: &mut Recovered,
     seed: u64,
 ) -> Result<DurableState, Error> {
@@ -298,7 +303,8 @@ fn durable_state(
     Ok(DurableState {
         epochs,
         evidence: evidence.transpose()?,
-        has_standalone_writes: directory.has_standalone_writes()?,
+        has_standalone_writes: files.has_standalone_writes,
+        is_exempt: files.has_initialize_marker || files.has_standalone_writes,
         is_quarantined: quarantine.is_some(),
         identity: read_identity(directory)?,
         spare_id: EnsembleId(Prng::new(seed).bits()),

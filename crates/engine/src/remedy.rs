@@ -57,6 +57,11 @@ pub fn explain_obstacle(obstacle: Obstacle) -> String {
         Obstacle::AwaitsLoader(ServerId(voter)) => {
             format!("it is empty, and waits until server {voter} has loaded its data")
         }
+        Obstacle::AwaitsWitness(ServerId(voter)) => format!(
+            "it waits for server {voter}, which may have writes that an empty voter has lost; \
+             start it and each other voter that is down; to give up those writes, create an empty \
+             file `initialize` in this member's dataDir, and restart it"
+        ),
         Obstacle::OtherList(ServerId(voter)) => format!(
             "server {voter} has other server.N lines; start a quorum of both lists, or make them \
              equal"

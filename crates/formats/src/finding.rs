@@ -83,7 +83,7 @@ kinds! {
     DiskLow = "disk-low", Note;
     /// The server cannot create files in a data directory.
     DirectoryUnwritable = "directory-unwritable", Error;
-    /// The server cannot store a reconfiguration.
+    /// The server cannot store a reconfiguration where Apache ZooKeeper reads it.
     ConfigUnwritable = "config-unwritable", Note;
     /// A sequence counter has used 99% of its range.
     CounterExhausted = "counter-exhausted", Error;
@@ -95,6 +95,8 @@ kinds! {
     LimitsFileInvalid = "limits-file-invalid", Error;
     /// The audit log's queue has overflowed within the last hour.
     AuditLinesDropped = "audit-lines-dropped", Note;
+    /// A learner has other timeouts than its leader, which turns fast failover off.
+    TimeoutsDiffer = "timeouts-differ", Note;
     /// The member has given up transactions that may have been acknowledged.
     WritesLost = "writes-lost", Error;
     /// The member has recently set files aside.

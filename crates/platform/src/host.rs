@@ -1,6 +1,7 @@
 //! The machine, and the user of this process.
 
 use std::env;
+use std::net::{IpAddr, UdpSocket};
 use std::path::PathBuf;
 
 /// The machine's name.
@@ -10,6 +11,12 @@ pub fn name() -> String {
         unix => rustix::system::uname().nodename().to_string_lossy().into_owned(),
         _ => env::var("COMPUTERNAME").unwrap_or_else(|_| "localhost".into()),
     }
+}
+
+/// True if this machine has the address.
+#[must_use]
+pub fn has_address(ip: IpAddr) -> bool {
+    UdpSocket::bind((ip, 0)).is_ok()
 }
 
 /// The name of the operating system.

@@ -257,7 +257,8 @@ fn configure(arguments: &Arguments, id: u16, lines: &str) -> io::Result<ConfigFi
         formats::properties::escape(&data.to_string_lossy()),
     );
 
-    let config = ConfigFile { path: folder.join("zoo.cfg"), initial: text };
+    let record = config::MemberRecord::path(&data);
+    let config = ConfigFile { path: folder.join("zoo.cfg"), record, initial: text };
     config.reset()?;
     Ok(config)
 }

@@ -8,7 +8,7 @@
 //! ```
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base::Zxid;
 
@@ -96,7 +96,7 @@ impl OldFiles {
 }
 
 /// A name under which the file `name` overwrites none that was kept earlier.
-fn find_unused_name(name: &str, names: &[String]) -> String {
+pub(crate) fn find_unused_name(name: &str, names: &[String]) -> String {
     let mut kept = format!("{REPLACED_PREFIX}{name}");
     let mut number = 1;
     while names.contains(&kept) {
@@ -106,9 +106,13 @@ fn find_unused_name(name: &str, names: &[String]) -> String {
     kept
 }
 
+pub(crate) fn loss_marker(dir: &Path, after: Zxid) -> PathBuf {
+    dir.join(format!("{LOSS_PREFIX}{:x}", after.0))
+}
+
 /// Records durably that the kept files have transactions after this zxid that the ensemble lacks.
 pub(crate) fn mark_loss(disk: &dyn Disk, dir: &Path, after: Zxid) -> Result<(), Error> {
-    let path = dir.join(format!("{LOSS_PREFIX}{:x}", after.0));
+    let path = loss_marker(dir, after);
     disk.create(&path).map_err(Error::io("create", &path))?;
     disk.sync_dir(dir).map_err(Error::io("sync", dir))
 }

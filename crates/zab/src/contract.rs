@@ -36,6 +36,9 @@ pub struct InitialState<P> {
     pub evidence: Option<Evidence>,
     /// True if a standalone server has continued the history, so that its zxids prove nothing.
     pub has_standalone_writes: bool,
+    /// True if this server's data may lead without witnesses until its first established epoch or,
+    /// if the server is empty, if any data may.
+    pub is_exempt: bool,
     /// True if a quarantine was recorded before the start.
     pub is_quarantined: bool,
     /// The stored identity, and a random id for an ensemble that has none. With `None`, the server
@@ -54,6 +57,7 @@ impl<P> InitialState<P> {
             history,
             evidence: None,
             has_standalone_writes: false,
+            is_exempt: false,
             is_quarantined: false,
             identity: None,
             observer_master_seed: None,
@@ -116,6 +120,9 @@ pub enum Input<P> {
     /// point. If the other voters back the leader, the learner drops the rest and asks for a
     /// snapshot.
     DiffMismatch(Zxid),
+    /// The leader's DIFF may have a gap after this zxid, which must not be before the commit point.
+    /// The learner drops the rest and asks for a snapshot.
+    DiffUnverified(Zxid),
     /// The oracle authorizes this server until this time, on the monotonic clock, or does not. It
     /// has no effect without [`ConfigState::with_oracle`](crate::ConfigState::with_oracle).
     OracleAnswered(Option<i64>),

@@ -75,5 +75,5 @@ pub use overlap::{Comparison, Overlap};
 pub use packet::{FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest};
 pub use peer::{Obstacle, Peer, Repair};
 pub use quorum::{Quorum, WeightedVoter};
-pub use timing::{ElectionTimeouts, Timing};
+pub use timing::{ElectionTimeouts, LeaseSettings, Timing};
 pub use vote::{Notification, State, Vote};

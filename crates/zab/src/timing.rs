@@ -24,6 +24,20 @@ pub struct Timing {
     pub in_flight_max: u32,
 }
 
+/// The settings that the length of a lease depends on, in milliseconds. A learner takes part in
+/// fast failover only if it has the same as its leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct LeaseSettings {
+    /// `tickTime`.
+    pub tick_ms: i32,
+    /// `syncLimit` ticks.
+    pub sync_ms: i32,
+    /// `minSessionTimeout`.
+    pub session_ms_min: i32,
+    /// `maxSessionTimeout`.
+    pub session_ms_max: i32,
+}
+
 /// The timeouts of an election, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ElectionTimeouts {

@@ -37,6 +37,9 @@ struct Arguments {
     /// Restore or wipe a majority of the servers, then start the stale members again
     #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     restore: bool,
+    /// Give one voter at a time an empty disk, under crashes and partitions
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    wipes: bool,
     /// Run clients that authenticate with SASL, or fail to, on servers that may enforce it
     #[arg(long, group = "plan")]
     sasl: bool,
@@ -103,6 +106,7 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let make_plan = |seed| match arguments.recipe {
         None if arguments.restore => Plan::for_restore(seed),
+        None if arguments.wipes => Plan::for_wipes(seed),
         None if arguments.sasl => Plan::for_sasl(seed),
         None if arguments.reconfig => Plan::for_reconfig(seed),
         None if arguments.grow => Plan::for_growth(seed),

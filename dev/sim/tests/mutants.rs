@@ -88,6 +88,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::OldEpochJoined, 20),
     (Mutant::SyncSkipsProposals, 350),
     (Mutant::AheadMemberDeposes, 1),
+    (Mutant::EmptyVoterIsWitness, 1),
     (Mutant::CommitIgnoresNewQuorum, 2),
     (Mutant::CommitIgnoresOldQuorum, 36),
     (Mutant::ElectionIgnoresPending, 11),

@@ -52,6 +52,11 @@ fn serving_members_have_one_history_after_a_majority_is_restored() {
 }
 
 #[test]
+fn no_wiped_disk_loses_an_acknowledged_write() {
+    run_seeds(Plan::for_wipes, " --wipes", seeds(share(3, 8)));
+}
+
+#[test]
 fn an_ensemble_passes_all_checks_while_it_reconfigures() {
     let count = share(5, 8);
     let Summary { reconfigs, .. } = run_seeds(Plan::for_reconfig, " --reconfig", seeds(count));

@@ -14,7 +14,8 @@ const LINES: &str = include_str!("lines.txt");
 
 /// Known differences: the input line, and the row of `docs/reference/compatibility.md` that
 /// explains it.
-const DIFFERENT: &[(&str, &str)] = &[("delete /dash 7", "C-034")];
+const DIFFERENT: &[(&str, &str)] =
+    &[("delete /dash 7", "C-034"), ("create /acl2 x world:anyone:rz", "C-253")];
 
 /// Markers printed after each command, on stdout and on stderr, to delimit its output.
 const END_OF_OUTPUT: &str = "printwatches is off";

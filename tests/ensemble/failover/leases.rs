@@ -25,6 +25,31 @@ fn a_follower_that_is_cut_off_stops_answering_before_its_locks_move() -> Result<
     check_locks(&ensemble, &members[1..2], &members[..1])
 }
 
+#[test]
+fn fast_failover_is_off_while_a_voter_has_other_timeouts() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).settings(settings).start()?;
+    let [leader, other, _] = ensemble.leader_first()?[..] else { unreachable!() };
+    let has_failover = |ensemble: &mut Ensemble| -> Result<bool> {
+        ensemble.wait_for_write(other)?;
+        let log = ensemble[other].log();
+        let line = log.lines().rfind(|line| line.contains("state changed to FOLLOWING"));
+        Ok(line.context("it has not followed")?.contains("failover_timeout_ms"))
+    };
+
+    let original = ensemble[other].settings().clone();
+    for line in ["tickTime=1999", "syncLimit=77", "maxSessionTimeout=777777"] {
+        ensemble[other].respawn_with(|_| original.clone().line(line))?;
+        ensure!(!has_failover(&mut ensemble)?, "it is on with {line}");
+    }
+    wait_until("the leader names the cause", TIMEOUT, || {
+        Ok(ensemble[leader].run(["status"]).stdout.contains("[timeouts-differ]"))
+    })?;
+
+    ensemble[other].respawn_with(|_| original)?;
+    ensure!(has_failover(&mut ensemble)?);
+    Ok(())
+}
+
 /// A lease counts from when its renewal was sent, so a late acknowledgment grants nothing.
 #[test]
 fn a_follower_that_lags_stops_answering_before_its_locks_move() -> Result<()> {

@@ -247,6 +247,11 @@ fn a_stopped_member_is_not_backed_up_or_restored_while_others_run() -> Result<()
     let files = ensemble[1].files();
     fs::remove_dir_all(&files)?;
     expect_refusal("restore --config zoo.cfg a.tar", "still running: server 2 at");
+    expect_refusal("restore --data-dir data a.tar", "still running: server 2 at");
+    // A new disk has no record of the members, but the archive has.
+    fs::remove_file(folder.join("data/rookeeper.members"))?;
+    expect_refusal("restore --data-dir data a.tar", "still running: server 2 at");
+    run(&folder, "restore --data-dir elsewhere a.tar")?;
     ensure!(!files.exists(), "the refusal has written files");
     run(&folder, "restore --config zoo.cfg --no-probe a.tar")?;
 

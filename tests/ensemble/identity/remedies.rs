@@ -7,11 +7,11 @@ use anyhow::{Context, Result, bail, ensure};
 use harness::client::{Session, encoded};
 use harness::ensemble::{Ensemble, Id, TIMEOUT};
 use harness::strace::traced;
-use harness::{JAVA, Kind, Runner, Server, load, ours, wait_until};
+use harness::{JAVA, Kind, Runner, Server, Settings, Workspace, load, ours, wait_until};
 use rustix::process::Signal;
 use wire::{CreateMode, OpCode, SetDataRequest};
 
-use crate::ensemble::identity::restores::{create, create_logged, rookeeper};
+use crate::ensemble::identity::restores::{copy_data, create, create_logged, rookeeper};
 use crate::ensemble::support::names;
 
 /// Runs `rookeeper status` until its output contains `text`.
@@ -165,6 +165,7 @@ fn an_empty_member_elects_no_stale_one_while_the_complete_one_loads() -> Result<
 #[test]
 fn a_complete_member_that_starts_too_late_keeps_a_copy_that_status_names() -> Result<()> {
     let mut ensemble = lose_a_quorum_of_writes()?;
+    fs::write(ensemble[2].data_dir().join("initialize"), "")?;
     ensemble.respawn(&[1, 2])?;
     ensemble.wait_for_write(1)?;
     ensemble[3].restart()?;
@@ -212,6 +213,172 @@ fn status_tells_a_new_ensemble_without_autocreate_to_initialize() -> Result<()> 
     }
     ensemble.respawn_all()?;
     ensemble.wait_for_write(1)
+}
+
+/// Starts a stale member and a wiped one of these kinds, while the one with `/acknowledged` is
+/// down. Returns them in that order.
+fn start_stale_and_wiped(stale_kind: Kind, wiped_kind: Kind) -> Result<(Ensemble, [Id; 3])> {
+    let mut ensemble = Ensemble::of(&ours(3)).open_to([&stale_kind, &wiped_kind]).start()?;
+    let [complete, wiped, stale] = ensemble.leader_first()?[..] else { unreachable!() };
+    create_logged(&mut ensemble, stale, "/first")?;
+    ensemble.kill(&[stale])?;
+    create_logged(&mut ensemble, complete, "/acknowledged")?;
+
+    ensemble.kill_all()?;
+    fs::remove_dir_all(ensemble[wiped].files())?;
+    for (id, kind) in [(stale, stale_kind), (wiped, wiped_kind)] {
+        let server = Server::spawn(kind, ensemble[id].settings())?;
+        ensemble.servers.insert(id, server);
+    }
+
+    wait_for_status(&ensemble, &format!("it waits for server {complete}, which may have"))?;
+    Ok((ensemble, [stale, wiped, complete]))
+}
+
+/// C-229
+#[test]
+fn a_stale_member_and_a_wiped_one_wait_for_the_third() -> Result<()> {
+    let our = Kind::rookeeper;
+    for (stale_kind, wiped_kind) in [(our(), our()), (JAVA, our()), (our(), JAVA)] {
+        let (mut ensemble, [stale, _, complete]) = start_stale_and_wiped(stale_kind, wiped_kind)?;
+        ensemble.respawn(&[complete])?;
+        ensure!(ensemble.read(stale)?.contains_key("/acknowledged"), "{}", ensemble.logs());
+    }
+    Ok(())
+}
+
+#[test]
+fn either_waiting_member_goes_on_after_the_printed_remedy() -> Result<()> {
+    for index in 0..2 {
+        let (mut ensemble, ids) = start_stale_and_wiped(Kind::rookeeper(), Kind::rookeeper())?;
+        let marker = ensemble[ids[index]].data_dir().join("initialize");
+        fs::write(&marker, "")?;
+        ensemble[ids[index]].restart()?;
+
+        ensure!(ensemble.read(ids[1])?.contains_key("/first"));
+        wait_until("the file is removed", TIMEOUT, || Ok(!marker.exists()))?;
+        ensemble[ids[2]].restart()?;
+        wait_for_status(&ensemble, "[writes-lost]")?;
+    }
+    Ok(())
+}
+
+#[test]
+fn a_remedy_that_was_not_needed_does_not_linger() -> Result<()> {
+    let (mut ensemble, [stale, _, complete]) =
+        start_stale_and_wiped(Kind::rookeeper(), Kind::rookeeper())?;
+    let marker = ensemble[stale].data_dir().join("initialize");
+    fs::write(&marker, "")?;
+
+    ensemble.respawn(&[complete])?;
+    wait_until("the file is removed", TIMEOUT, || Ok(!marker.exists()))
+}
+
+#[test]
+fn a_disk_that_the_script_has_initialized_waits_too() -> Result<()> {
+    let mut ensemble = lose_a_quorum_of_writes()?;
+    let config = ensemble[2].folder().join("zoo.cfg");
+    let script = format!("$SCRIPTS/zkServer-initialize.sh --configfile {}", config.display());
+    Workspace::without_server().stdout(&format!("{script} --myid=2"));
+
+    ensemble.respawn(&[1, 2])?;
+    wait_for_status(&ensemble, "it waits for server 3")?;
+    ensure!(!ensemble[2].data_dir().join("initialize").exists());
+    Ok(())
+}
+
+/// C-228
+#[test]
+fn a_write_that_two_older_disks_lack_stays_through_a_purge() -> Result<()> {
+    // Java sends no TRUNC across epochs, and its snapshot does not tell what it lacks.
+    for (kind, finding) in [(Kind::rookeeper(), "[writes-lost]"), (JAVA, "[data-set-aside]")] {
+        let mut ensemble = Ensemble::of(&[kind.clone(), kind, Kind::rookeeper()]).start()?;
+        create_logged(&mut ensemble, 1, "/first")?;
+        ensemble[2].wait_for_txn("/first")?;
+        let older = |server: &Server| server.folder().join("older");
+        for id in [1, 2] {
+            copy_data(&ensemble[id].files(), &older(&ensemble[id]))?;
+        }
+
+        create_logged(&mut ensemble, 3, "/acknowledged")?;
+        ensemble[3].terminate()?;
+        ensemble.kill_all()?;
+        for id in [1, 2] {
+            copy_data(&older(&ensemble[id]), &ensemble[id].files())?;
+            rookeeper(&["recover", "accept-restored"], &ensemble[id])?;
+        }
+        ensemble.respawn(&[1, 2])?;
+        create(&mut ensemble, 1, "/later")?;
+
+        ensemble[3].restart()?;
+        wait_for_status(&ensemble, finding)?;
+        ensure!(rookeeper(&["purge", "-n", "3", "--config"], &ensemble[3])?.status.success());
+        let copies = names(&ensemble[3].files(), "replaced.")?;
+        let kept = copies.iter().find(|name| name.contains(".log.")).context("no copy")?;
+        let shown =
+            Runner::rookeeper().args(["txnlog", "-d"]).arg(ensemble[3].files().join(kept)).run();
+        ensure!(shown.stdout.contains("/acknowledged"), "{shown}");
+    }
+    Ok(())
+}
+
+/// C-228
+#[test]
+fn older_disks_that_use_an_epoch_again_raise_the_alarm_too() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    create_logged(&mut ensemble, 1, "/first")?;
+    ensemble[2].wait_for_txn("/first")?;
+    ensemble.kill_all()?;
+    let older = |server: &Server| server.folder().join("older");
+    for id in [1, 2] {
+        copy_data(&ensemble[id].files(), &older(&ensemble[id]))?;
+    }
+
+    ensemble.respawn(&[1, 2, 3])?;
+    create_logged(&mut ensemble, 3, "/acknowledged")?;
+    ensemble.kill_all()?;
+    for id in [1, 2] {
+        copy_data(&older(&ensemble[id]), &ensemble[id].files())?;
+        rookeeper(&["recover", "accept-restored"], &ensemble[id])?;
+    }
+    ensemble.respawn(&[1, 2])?;
+    write_many(&mut ensemble, 1, "/later", 50)?;
+
+    ensemble[3].restart()?;
+    wait_for_status(&ensemble, "[writes-lost]").map(drop)
+}
+
+/// C-255
+#[test]
+fn a_member_without_its_server_lines_does_not_start_beside_its_ensemble() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(3)).start()?;
+    create_logged(&mut ensemble, 1, "/first")?;
+    // The snapshot of this start has the members too.
+    ensemble[1].restart()?;
+    ensemble[1].terminate()?;
+
+    let mut alone = ensemble[1].settings().clone();
+    alone.lines.retain(|line| !line.starts_with("server.") || line.starts_with("server.1="));
+    let expect_refusal = |settings: &Settings| {
+        let failure = Server::start_expecting_failure(&Kind::rookeeper(), settings)?;
+        ensure!(failure.log.contains("still runs (server 2 at"), "{}", failure.log);
+        Ok(())
+    };
+    expect_refusal(&alone.clone().line("standaloneEnabled=false"))?;
+    alone.lines.retain(|line| !line.starts_with("server."));
+    expect_refusal(&alone)?;
+    let doctor = rookeeper(&["doctor"], &ensemble[1])?;
+    ensure!(String::from_utf8(doctor.stdout)?.contains("still runs"));
+
+    let copy = alone.folder.join("copy");
+    copy_data(&alone.data_dir, &copy)?;
+    Server::start(Kind::rookeeper(), &alone.clone().data_dir(copy))?.terminate()?;
+
+    // Java and older releases leave no record.
+    fs::remove_file(alone.data_dir.join("rookeeper.members"))?;
+    expect_refusal(&alone)?;
+    fs::remove_file(alone.data_dir.join("myid"))?;
+    Server::start(Kind::rookeeper(), &alone).map(drop)
 }
 
 /// A snapshot would leave a gap in the log of Apache's member, across which it later sends DIFFs.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use harness::ensemble::{Change, Config, Ensemble, Id};
-use harness::{JAVA, Kind};
+use harness::{JAVA, Kind, Runner};
 
 use crate::ensemble::reconfig::support::{
     NEXT, assert_present, assert_settled, leave_pending, start_three, write_through,
@@ -122,4 +122,66 @@ fn a_server_serves_on_if_it_cannot_rewrite_zoo_cfg() -> Result<()> {
     assert_eq!(ensemble.config(1)?, config);
     ensemble[1].wait_for_log("cannot store the configuration")?;
     Ok(())
+}
+
+/// C-254
+#[test]
+fn removed_members_that_cannot_write_their_files_form_no_second_quorum() -> Result<()> {
+    let kind = Kind::rookeeper();
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
+    let lines = ensemble.voters(&[1, 2, 3]);
+    for id in [1, 2] {
+        ensemble.configure(id, &lines)?;
+        for obstacle in [NEXT, "zoo.cfg.dynamic.100000000"] {
+            fs::create_dir(ensemble.folder(id).join(obstacle))?;
+        }
+    }
+    start_three(&mut ensemble, [&kind; 3], |_| lines.clone())?;
+
+    ensemble.join(&[4, 5], &kind)?;
+    ensemble.reconfig(3, &Change::add(&ensemble.voters(&[4, 5])))?;
+    let config = ensemble.reconfig(3, &Change::remove(&[1, 2]))?;
+    for id in [1, 2] {
+        ensemble.wait_for_config(id, |it| *it == config)?;
+    }
+
+    // A read-only zoo.cfg still has the first lines.
+    ensemble.kill(&[1, 2, 3])?;
+    for id in [1, 2] {
+        ensemble.launch(id, &kind, &lines)?;
+    }
+    ensemble.wait_for_write(4)?;
+    for id in [1, 2] {
+        ensemble[id].wait_for_log("because those of zoo.cfg are outdated")?;
+    }
+
+    // They can be added again, with the data of the ensemble.
+    let written = write_through(&ensemble, &[4])?;
+    let add = || ensemble.reconfig(4, &Change::add(&ensemble.voters(&[1, 2])));
+    harness::retry("the old members are added", Duration::from_secs(60), add)?;
+    assert_present(&ensemble, &[1, 2], &written)
+}
+
+/// C-254
+#[test]
+fn lost_quorum_takes_the_members_from_zoo_cfg_even_if_they_are_an_earlier_list() -> Result<()> {
+    let kind = Kind::rookeeper();
+    let mut ensemble = Ensemble::dynamic(&[]).start()?;
+    let lines = ensemble.voters(&[1]);
+    ensemble.launch(1, &kind, &lines)?;
+    ensemble.wait_for_write(1)?;
+    ensemble.join(&[2, 3], &kind)?;
+    let config = ensemble.reconfig(1, &Change::add(&ensemble.voters(&[2, 3])))?;
+    ensemble.wait_for_config(1, |it| *it == config)?;
+    let written = write_through(&ensemble, &[1])?;
+    ensemble.kill(&[1, 2, 3])?;
+
+    ensemble.configure(1, &lines)?;
+    let file = ensemble.folder(1).join("zoo.cfg");
+    let plan = Runner::rookeeper().args(["recover", "lost-quorum", "--yes"]).arg(file).run();
+    ensure!(plan.stdout.contains("have the voters 1, as"), "{plan}");
+
+    ensemble.launch(1, &kind, &lines)?;
+    ensemble.wait_for_write(1)?;
+    assert_present(&ensemble, &[1], &written)
 }

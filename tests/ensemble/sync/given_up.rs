@@ -15,6 +15,11 @@ use crate::ensemble::support::names;
 /// More than a member with [`snapshots_only`] keeps in memory.
 const WRITES_FOR_SNAPSHOT: usize = 510;
 
+/// What a member logs of a DIFF that it rejects, and how the name of its copy begins.
+type Rejection = (&'static str, &'static str);
+const MISMATCH: Rejection = ("DIFF does not fit", "replaced.log.");
+const UNVERIFIED: Rejection = ("no digest shows that the leader's DIFF", "replaced.routine-1.log.");
+
 fn snapshots_only(settings: Settings) -> Settings {
     settings.property("zookeeper.snapshotSizeFactor=-1")
 }
@@ -52,26 +57,43 @@ fn elect_third(ensemble: &mut Ensemble) -> Result<()> {
 
 #[test]
 fn a_diff_across_a_hole_is_not_served() -> Result<()> {
-    check_diff_across_hole("/last")
+    check_diff_across_hole("/last", "file.encoding=UTF-8", MISMATCH)
 }
 
 #[test]
 fn a_diff_across_a_hole_is_not_served_beside_a_path_that_is_not_ascii() -> Result<()> {
-    check_diff_across_hole("/é")
+    check_diff_across_hole("/é", "file.encoding=UTF-8", MISMATCH)
+}
+
+/// JDK 17 has this charset with `LANG=C`.
+#[test]
+fn a_diff_across_a_hole_is_not_served_if_its_digests_have_another_charset() -> Result<()> {
+    check_diff_across_hole("/é", "file.encoding=ANSI_X3.4-1968", UNVERIFIED)
+}
+
+#[test]
+fn a_diff_across_a_hole_is_not_served_if_it_has_no_digests() -> Result<()> {
+    check_diff_across_hole("/last", "zookeeper.digest.enabled=false", UNVERIFIED)
 }
 
 /// Member 3 runs Java, and leads with a hole in its log. `last` is created just before the hole.
-fn check_diff_across_hole(last: &str) -> Result<()> {
+fn check_diff_across_hole(last: &str, property: &str, (line, copy): Rejection) -> Result<()> {
     let kinds = [Kind::rookeeper(), Kind::rookeeper(), JAVA, Kind::rookeeper()];
     let builder = Ensemble::of(&kinds).observers(1).customize(|id, settings| match id {
         // With 0, Java sends a DIFF of any size.
-        3 => settings.property("zookeeper.snapshotSizeFactor=0").property("file.encoding=UTF-8"),
+        3 => settings.property("zookeeper.snapshotSizeFactor=0").property(property),
         _ => snapshots_only(settings),
     });
     let mut ensemble = builder.start()?;
     ensemble.kill(&[3])?;
     ensemble.wait_for_write(1)?;
     ensemble[3].restart()?;
+
+    // A last digest that matches would show the member how the leader hashes.
+    if (line, copy) == UNVERIFIED {
+        elect_third(&mut ensemble)?;
+        ensemble.respawn(&[1])?;
+    }
 
     // The session stays open, so that the hole begins right after the logs of both members.
     ensemble.wait_for_write(1)?;
@@ -97,8 +119,8 @@ fn check_diff_across_hole(last: &str) -> Result<()> {
     ensemble[4].restart()?;
     ensure!(ensemble.read(4)?.contains_key("/in-the-hole"), "{}", ensemble.logs());
     let log = ensemble[4].log();
-    ensure!(log.contains("DIFF does not fit") && !log.contains("digest mismatch"), "{log}");
-    ensure!(!names(&ensemble[4].files(), "replaced.log.")?.is_empty());
+    ensure!(log.contains(line) && !log.contains("digest mismatch"), "{log}");
+    ensure!(!names(&ensemble[4].files(), copy)?.is_empty());
     Ok(())
 }
 
@@ -124,7 +146,7 @@ fn status_reports_a_write_of_a_reused_epoch_also_after_a_restart() -> Result<()>
     [Kind::rookeeper(), JAVA].into_iter().try_for_each(check_reused_epoch)
 }
 
-/// The stale member is elected by an empty one of this kind.
+/// An operator has the stale member elected by an empty one of this kind.
 fn check_reused_epoch(empty: Kind) -> Result<()> {
     let mut ensemble = Ensemble::of(&ours(3)).open_to([&empty]).start()?;
     let [stale, wiped, complete] = ensemble.leader_first()?[..] else { unreachable!() };
@@ -134,6 +156,7 @@ fn check_reused_epoch(empty: Kind) -> Result<()> {
 
     ensemble.kill_all()?;
     fs::remove_dir_all(ensemble[wiped].files())?;
+    fs::write(ensemble[stale].data_dir().join("initialize"), "")?;
     ensemble.respawn(&[stale])?;
     ensemble[wiped].restart_as(empty)?;
     write_past_the_history(&mut ensemble, wiped)?;

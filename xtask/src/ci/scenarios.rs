@@ -47,7 +47,7 @@ const SCENARIOS: &[(&str, Location, &str)] = &[
     ("ClosingSessionMoves", Suite("slow"), "fault_23_2355_no_server_accepts_a_closed_session"),
     ("DiffUnchecked", Script, "a_diff_that_does_not_fit"),
     ("ForkIgnored", Script, "no_acknowledged_write_vanishes"),
-    ("OldReportsCount", Script, "no_acknowledged_write_vanishes"),
+    ("EmptyVoterGetsDiff", Script, "an_empty_voter_that_crashes_in_its_first_sync"),
     ("UnknownEpochIsLost", Script, "intact_disks_raise_no_alarm"),
     ("SyncSkipsLeader", Suite("fast"), "a_sync_waits_for_the_leader"),
     ("SyncUnconfirmed", Suite("fast"), "a_sync_waits_until_a_majority"),

@@ -17,7 +17,6 @@ pub mod local;
 pub(crate) mod members;
 pub(crate) mod output;
 pub mod owner;
-pub mod running_members;
 pub mod runtime;
 pub mod server_config;
 pub mod session;

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::SystemTime;
 
 use command::{CommandError, CommandResult};
-use config::ServerConfig;
+use config::{ServerConfig, running};
 use inspect::Result;
 use inspect::admin_port::AdminUrl;
 use inspect::backup::archive::{Members, Synced};
@@ -17,7 +17,6 @@ use crate::common::admin_port::admin_port;
 use crate::common::connection::ConnectionOptions;
 use crate::common::local::{client_address, connect_to_member, is_listening};
 use crate::common::output::StderrObserver;
-use crate::common::running_members::find_running_members;
 use crate::common::server_config::Location;
 
 /// Write a verified archive of a server's data.
@@ -121,7 +120,7 @@ fn find_member_for_sync(
         return Ok(Some(connect_to_member(config, connection)));
     }
 
-    let running = find_running_members(ensemble).map_err(|error| error.text)?;
+    let running = running::find_members(ensemble);
     if running.is_empty() {
         return Ok(None);
     }

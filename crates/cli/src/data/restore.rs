@@ -4,17 +4,16 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use command::{CommandError, CommandResult, eprint_line};
-use config::Ensemble;
+use config::running;
 use inspect::Result;
 use inspect::backup::Restore;
-use inspect::backup::archive::{open_raw, parse_time, parse_zxid};
+use inspect::backup::archive::{Members, open_raw, parse_time, parse_zxid};
 use rookeeper_client::Zxid;
 use storage::{RestorePoint, SnapshotOptions};
 
 use super::backup::members;
 use crate::common::output::StderrObserver;
 use crate::common::owner::become_owner;
-use crate::common::running_members::find_running_members;
 use crate::common::server_config::Location;
 
 /// Build a data directory from an archive of `rookeeper backup`.
@@ -53,7 +52,7 @@ pub struct Arguments {
     /// Do not check that the election ports of the other members are closed.
     ///
     /// Use this if a proxy accepts connections for them, or if they have already been restored.
-    #[arg(long, conflicts_with_all = ["data_dir", "check"])]
+    #[arg(long, conflicts_with = "check")]
     no_probe: bool,
 }
 
@@ -66,8 +65,7 @@ impl Arguments {
 }
 
 /// The restored data has the highest epoch, so it would replace theirs at the next election.
-fn check_others_are_stopped(ensemble: &Ensemble) -> Result<()> {
-    let running = find_running_members(ensemble).map_err(|error| error.text)?;
+fn check_others_are_stopped(running: &[String]) -> Result<()> {
     if running.is_empty() {
         return Ok(());
     }
@@ -87,11 +85,23 @@ fn restore(arguments: &Arguments) -> Result<()> {
         eprint_line(&format!("target: {}", config.dirs.data_dir.display()));
     }
 
-    if let Some(ensemble) = config.as_ref().and_then(|it| it.ensemble.as_ref())
-        && !arguments.no_probe
-    {
-        check_others_are_stopped(ensemble)?;
-    }
+    // Without a configuration, the directory's record names the members, or else the archive does.
+    let data_dir = dirs.as_ref().filter(|_| !arguments.no_probe).map(|it| it.data_dir.clone());
+    let running = match (&data_dir, &config) {
+        (None, _) => Some(Vec::new()),
+        (Some(_), Some(config)) => {
+            Some(config.ensemble.iter().flat_map(running::find_members).collect())
+        }
+        (Some(dir), None) => running::find_recorded(dir, None).map_err(|it| it.to_string())?,
+    };
+    check_others_are_stopped(running.as_deref().unwrap_or_default())?;
+    let check_source =
+        move |members: &Members| match data_dir.as_ref().filter(|_| running.is_none()) {
+            Some(dir) => {
+                check_others_are_stopped(&running::find_listed(dir, None, &members.to_lines()))
+            }
+            None => Ok(()),
+        };
 
     // The archive is opened first, because only root may be able to read it.
     let is_stdin = arguments.archive.as_os_str() == "-";
@@ -105,6 +115,7 @@ fn restore(arguments: &Arguments) -> Result<()> {
     let restore = Restore {
         dirs,
         members: config.as_ref().map(members),
+        check_source: Box::new(check_source),
         point: point.unwrap_or(RestorePoint::End),
         epoch: arguments.epoch,
         snapshot: config.map_or_else(SnapshotOptions::default, |config| SnapshotOptions {

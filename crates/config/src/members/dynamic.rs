@@ -5,10 +5,11 @@
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use base::Zxid;
 use formats::properties::{MalformedEscape, escape, remove_entries};
-use node::zab::{ClientAddress, QuorumConfig};
+use node::zab::{ClientAddress, MemberAddress, Membership, QuorumConfig};
 
 use crate::host_env::{HostEnv, read_file};
 use crate::settings::{Setting, Settings};
@@ -17,21 +18,33 @@ use crate::topics::membership::{DYNAMIC_FILE, GROUPS, PEER_TYPE, RECONFIG, SERVE
 use crate::topics::tls::{SECURE_PORT, SECURE_PORT_ADDRESS};
 use crate::{ConfigError, SystemProperties};
 
-/// The names of the files that a member with `reconfigEnabled` writes.
+/// The files that a member with `reconfigEnabled` writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigFiles {
     /// The absolute path of `zoo.cfg`.
     pub main: PathBuf,
     /// True if `zoo.cfg` had the server lines itself at the start.
     pub is_static: bool,
+    /// What the files hold at the start. A [`MemberRecord`](crate::MemberRecord) may supersede it.
+    pub stored: Membership,
+    /// The earlier lists that such a record would supersede.
+    pub(crate) known: Vec<Arc<QuorumConfig>>,
 }
 
 impl ConfigFiles {
-    /// Returns `None` without `reconfigEnabled`.
-    pub(crate) fn locate(settings: &Settings, env: &impl HostEnv) -> Option<ConfigFiles> {
+    /// Returns `None` without `reconfigEnabled`. `committed` is what `zoo.cfg` says.
+    pub(crate) fn locate(
+        settings: &Settings,
+        committed: &Arc<QuorumConfig>,
+        env: &impl HostEnv,
+    ) -> Option<ConfigFiles> {
         let main = settings.path().filter(|_| settings.get(&RECONFIG))?;
-        let main = env.working_dir().join(main).components().collect();
-        Some(ConfigFiles { main, is_static: settings.get(&DYNAMIC_FILE).is_none() })
+        Some(ConfigFiles {
+            main: env.working_dir().join(main).components().collect(),
+            is_static: settings.get(&DYNAMIC_FILE).is_none(),
+            stored: Membership { committed: committed.clone(), pending: None },
+            known: Vec::new(),
+        })
     }
 
     /// The copy of a static `zoo.cfg`.
@@ -106,22 +119,24 @@ pub(crate) fn read_pending(
         Err(error) => return Err(ConfigError::Unreadable { path, error }),
     };
 
-    let version = match entries.iter().position(|setting| setting.key == "version") {
-        Some(index) => {
-            let setting = entries.remove(index);
-            parse_version(&setting.value)
-                .ok_or_else(|| setting.invalid("write a zxid in hexadecimal digits, without 0x"))?
-        }
-        None => Zxid::ZERO,
-    };
+    let version = take_version(&mut entries)?;
     (version > committed).then(|| checked(entries, version)).transpose()
 }
 
-fn parse_entries(path: &Path, bytes: &[u8]) -> Result<Vec<Setting>, ConfigError> {
+/// Removes the `version` line, and returns its value or else 0.
+pub(super) fn take_version(entries: &mut Vec<Setting>) -> Result<Zxid, ConfigError> {
+    let Some(setting) = entries.extract_if(.., |setting| setting.key == "version").next() else {
+        return Ok(Zxid::ZERO);
+    };
+    parse_version(&setting.value)
+        .ok_or_else(|| setting.invalid("write a zxid in hexadecimal digits, without 0x"))
+}
+
+pub(super) fn parse_entries(path: &Path, bytes: &[u8]) -> Result<Vec<Setting>, ConfigError> {
     Ok(Settings::from_file(path, bytes, SystemProperties::default())?.file_entries().collect())
 }
 
-fn checked(entries: Vec<Setting>, version: Zxid) -> Result<MemberLines, ConfigError> {
+pub(super) fn checked(entries: Vec<Setting>, version: Zxid) -> Result<MemberLines, ConfigError> {
     match entries.iter().find(|setting| !is_membership_key(&setting.key)) {
         Some(setting) if setting.key.is_empty() => Err(setting.invalid(crate::settings::NO_KEY)),
         Some(setting) => {
@@ -158,6 +173,17 @@ pub enum ClientKeys<'a> {
     Remove,
     /// This server's line has lost its client address, and the keys take it over.
     Set(&'a ClientAddress),
+}
+
+/// The keys take a port over only if the new line has no client port at all (C-096). A line that
+/// names only the other port closes this one.
+#[must_use]
+pub fn plan_client_keys<'a>(old: &'a MemberAddress, new: &MemberAddress) -> [ClientKeys<'a>; 2] {
+    std::array::from_fn(|port| match (old.clients()[port], new.clients()[port]) {
+        (None, None) => ClientKeys::Keep,
+        (Some(lost), None) if !new.has_client_port() => ClientKeys::Set(lost),
+        _ => ClientKeys::Remove,
+    })
 }
 
 /// Returns `zoo.cfg` without its membership, and with `dynamic_file` named in the last line. All

@@ -3,13 +3,15 @@
 
 pub mod dynamic;
 mod myid;
+pub mod record;
 pub mod role;
+pub mod running;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use base::ServerId;
-use node::zab::{self, MemberAddress, Quorum, QuorumConfig, WeightedVoter};
+use node::zab::{self, MemberAddress, PeerAddress, Quorum, QuorumConfig, WeightedVoter};
 
 use self::dynamic::MemberLines;
 use crate::ConfigError;
@@ -99,9 +101,12 @@ impl Member {
     /// True if an address for other members is `0.0.0.0` or `::`.
     #[must_use]
     pub fn has_wildcard_host(&self) -> bool {
-        let ips = self.address.peers.iter().map(|peer| peer.host.trim_matches(['[', ']']).parse());
-        ips.flatten().any(|ip: IpAddr| ip.is_unspecified())
+        self.address.peers.iter().any(is_wildcard)
     }
+}
+
+fn is_wildcard(peer: &PeerAddress) -> bool {
+    peer.host.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
 }
 
 fn describe_error(error: zab::ConfigError, value: &str) -> String {

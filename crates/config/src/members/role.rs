@@ -1,5 +1,9 @@
 //! Finds this server among the members, by its `myid`.
 
+use std::iter;
+use std::sync::Arc;
+
+use base::ServerId;
 use node::zab::Membership;
 use storage::DirectoryOptions;
 
@@ -8,7 +12,7 @@ use super::{Member, is_ensemble, members, myid::read_myid, quorum_config};
 use crate::settings::Settings;
 use crate::topics::connections::CLIENT_PORT;
 use crate::topics::membership::{DYNAMIC_FILE, MULTI_ADDRESS, PEER_TYPE};
-use crate::{ConfigError, Dirs, Ensemble, HostEnv, QuorumSasl};
+use crate::{ConfigError, Dirs, Ensemble, HostEnv, MemberRecord, Notice, QuorumSasl};
 
 const MYID: &str =
     "write N, the number of this server's line server.N, into the file myid in dataDir";
@@ -27,7 +31,7 @@ pub struct Unlisted {
     pub client_port: Option<u16>,
 }
 
-/// Returns this server's line, and the ensemble if the lines describe one.
+/// Returns this server's line in `zoo.cfg` or its dynamic file, and the ensemble if there is one.
 pub fn read_server_lines(
     settings: &Settings,
     dirs: &Dirs,
@@ -47,19 +51,20 @@ pub fn read_server_lines(
     let mut ensemble = None;
     if is_ensemble(&listed, settings)? {
         let my_id = my_id.ok_or_else(|| settings.missing("myid", MYID))?;
-        let files = ConfigFiles::locate(settings, env);
+        let committed = Arc::new(quorum_config(&listed, &lines)?);
+        let mut files = ConfigFiles::locate(settings, &committed, env);
 
-        let next = files.as_ref().map(|files| read_pending(files, lines.version, env));
-        let mut pending = None;
-        if let Some(next) = next.transpose()?.flatten() {
+        if let Some(files) = &mut files
+            && let Some(next) = read_pending(files, lines.version, env)?
+        {
             let listed = members(&next.entries, multi_address)?;
             // The pending change may need this server's vote, so a joiner starts too (C-097).
             mine = mine.or_else(|| find_mine(&listed));
-            pending = Some(quorum_config(&listed, &next)?.into());
+            files.stored.pending = Some(quorum_config(&listed, &next)?.into());
         }
 
         let Some(own) = &mine else {
-            let members = quorum_config(&listed, &lines).map(|it| it.to_text()).unwrap_or_default();
+            let members = committed.to_text();
             let client_port = settings.get(&CLIENT_PORT).and_then(|(port, _)| port.try_into().ok());
             let running = Unlisted { dirs: dirs.options(), members, client_port };
             return Err(unlisted_error(settings, my_id, files.as_ref(), running));
@@ -68,8 +73,16 @@ pub fn read_server_lines(
             settings.add_notice(own.setting.warning(WILDCARD));
         }
 
-        let membership = Membership { committed: quorum_config(&listed, &lines)?.into(), pending };
-        ensemble = Some(Ensemble::read(settings, my_id, own.address.clone(), membership, files)?);
+        let membership = match &mut files {
+            Some(files) => choose_membership(settings, files, dirs, env)?,
+            None => Membership { committed, pending: None },
+        };
+
+        // A server that was removed keeps the line of zoo.cfg, and can so be added again.
+        let mut configs = iter::once(&membership.committed).chain(&membership.pending);
+        let address = configs.find_map(|config| config.addresses.get(&ServerId(my_id)));
+        let address = address.unwrap_or(&own.address).clone();
+        ensemble = Some(Ensemble::read(settings, my_id, address, membership, files)?);
     } else if let Some(member) = listed.first() {
         let text = "a single server line is not an ensemble; this server runs standalone";
         settings.add_notice(member.setting.warning(text));
@@ -84,6 +97,30 @@ pub fn read_server_lines(
     }
 
     Ok((mine, ensemble))
+}
+
+/// The members in the files beside `zoo.cfg`, unless the member's record supersedes those.
+fn choose_membership(
+    settings: &Settings,
+    files: &mut ConfigFiles,
+    dirs: &Dirs,
+    env: &impl HostEnv,
+) -> Result<Membership, ConfigError> {
+    let stored = &files.stored;
+    let Some(record) = MemberRecord::read(&dirs.data_dir, env)? else { return Ok(stored.clone()) };
+
+    if !record.is_edited_in(&stored.committed) {
+        files.known.clone_from(&record.known);
+    }
+    if !record.supersedes(&stored.committed) {
+        return Ok(stored.clone());
+    }
+
+    settings.add_notice(Notice::note(format!(
+        "the members come from {}, because those of zoo.cfg are outdated",
+        MemberRecord::path(&dirs.data_dir).display()
+    )));
+    Ok(record.membership)
 }
 
 fn unlisted_error(

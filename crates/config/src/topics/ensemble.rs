@@ -157,6 +157,12 @@ impl Ensemble {
         ServerId(self.my_id)
     }
 
+    /// The members in `zoo.cfg` and its dynamic files, even if the member's record has others.
+    #[must_use]
+    pub fn listed_membership(&self) -> &Membership {
+        self.files.as_ref().map_or(&self.membership, |files| &files.stored)
+    }
+
     /// The number of voters and observers in the committed configuration.
     #[must_use]
     pub fn member_count(&self) -> usize {

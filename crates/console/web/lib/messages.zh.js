@@ -162,6 +162,11 @@ export default {
     "请停止数据有误的成员，在其上运行 {command}，然后启动它",
   "it is empty, and waits for the data of server {id}": "没有数据，正在等待服务器 {id} 的数据",
   "it is empty, and waits until server {id} has loaded its data": "没有数据，正在等待服务器 {id} 加载完数据",
+  "it waits for server {id}, which may have writes that an empty voter has lost":
+    "正在等待服务器 {id}，它可能保存着某个空投票成员已丢失的写入",
+  "start it and each other voter that is down": "请启动它和其他所有已停止的投票成员",
+  "to give up those writes, create an empty file `initialize` in this member's dataDir, and restart it":
+    "若要放弃这些写入，请在该成员的 dataDir 中创建空文件 `initialize`，然后重启",
   "server {id} has other server.N lines": "服务器 {id} 的 server.N 配置不同",
   "start a quorum of both lists, or make them equal": "请启动两份列表中各自半数以上的成员，或将它们改为一致",
   "the connection was closed without a response": "连接已关闭，未收到响应",
@@ -201,7 +206,11 @@ export default {
   "cannot create the next log or snapshot in {place}; {Remedy}": "无法在 {place} 中创建下一个日志或快照；{Remedy}",
   "check the mount, and let the server's user write there": "请检查挂载，并允许服务器的用户写入",
   "reconfigEnabled needs to write in {place}; {Remedy}": "reconfigEnabled 需要写入 {place}；{Remedy}",
-  "make it writable, or a restart would begin with outdated members": "请使其可写，否则重启后会使用过时的成员列表",
+  "make it writable before you return to Apache ZooKeeper or an older release": "换回 Apache ZooKeeper 或旧版本之前，请使其可写",
+  "server {id} has other timeouts, which turns fast failover off; {Remedy}":
+    "服务器 {id} 的超时配置不同，因此快速故障转移已关闭；{Remedy}",
+  "give all members the same tickTime, syncLimit, minSessionTimeout and maxSessionTimeout":
+    "请为所有成员设置相同的 tickTime、syncLimit、minSessionTimeout 和 maxSessionTimeout",
   "the sequence counter of {path} has used {count}% of its range; {Remedy}": "{path} 的顺序计数器已用掉 {count}% 的范围；{Remedy}",
   "the sequence counter of {path} is {count}; {Remedy}": "{path} 的顺序计数器已达 {count}；{Remedy}",
   "sequential creates fail from 2147483647 on, or repeat their names under a Java leader":

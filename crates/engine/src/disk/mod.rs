@@ -7,6 +7,7 @@
 //! - No snapshot is taken of a tree that may not match the files, or may hold uncommitted
 //!   transactions. So no truncation removes a snapshot that this worker has started.
 
+mod commit_point;
 mod file_repair;
 mod given_up;
 mod idle_detector;
@@ -25,6 +26,7 @@ use storage::{
 };
 
 use self::file_repair::FileRepair;
+use self::given_up::LostTail;
 use self::idle_detector::IdleDetector;
 pub use self::live_snapshot::LiveSnapshot;
 use self::start_snapshot::StartSnapshot;
@@ -60,7 +62,10 @@ pub trait DiskHost {
     fn report(&mut self, event: DiskEvent);
 
     /// Stores the membership, durably on return.
-    fn save_membership(&mut self, membership: &Membership);
+    ///
+    /// # Errors
+    /// Returns an error if a restart would not find it.
+    fn save_membership(&mut self, membership: &Membership) -> Result<(), Error>;
 
     /// Begins to write a snapshot, concurrently with the worker.
     fn spawn_snapshot(&mut self, snapshot: LiveSnapshot);
@@ -89,6 +94,8 @@ pub struct Synced {
 pub(crate) struct FilesAtStart {
     pub(crate) origin: Origin,
     pub(crate) has_standalone_writes: bool,
+    pub(crate) has_initialize_marker: bool,
+    pub(crate) committed: Zxid,
     pub(crate) identity: Option<StoredIdentity>,
     pub(crate) secret: Option<wire::SecretRecord>,
 }
@@ -107,6 +114,10 @@ pub struct DiskWorker {
     unsynced: Option<Synced>,
     /// The last transaction in the files that a restart would recover.
     durable: Zxid,
+    /// The last of them that is known to be committed.
+    committed: Zxid,
+    /// Commits that were truncated since this member last served.
+    lost_tail: Option<LostTail>,
     /// The staged snapshot in use, and the last transaction in it or in the log that follows it.
     staged: Option<(StagedSnapshot, Zxid)>,
     /// How much of the current files the staged snapshot's history has.
@@ -133,7 +144,7 @@ impl DiskWorker {
     pub(crate) fn new(
         shared: Arc<Shared>,
         (settings, recovery): (DiskSettings, RecoveryOptions),
-        FilesAtStart { origin, has_standalone_writes, identity, secret }: FilesAtStart,
+        files: FilesAtStart,
         since_snapshot: (u64, u64),
         seed: u64,
     ) -> DiskWorker {
@@ -144,20 +155,22 @@ impl DiskWorker {
             policy: SnapshotPolicy::new(settings.snap_count, settings.snap_bytes_max, &mut prng),
             recovery: RecoveryOptions { is_running: true, ..recovery },
             overlap: Overlap::Contained,
-            is_damaged: origin == Origin::Unformatted,
+            is_damaged: files.origin == Origin::Unformatted,
             frames: Vec::new(),
             unsynced: None,
             staged: None,
             is_tree_committed: false,
             start_snapshot: StartSnapshot::default(),
             idle: None,
-            repair: FileRepair::new(identity, secret),
+            repair: FileRepair::new(files.identity, files.secret),
+            committed: files.committed.min(durable),
+            lost_tail: None,
             shared,
             settings,
             prng,
             durable,
             since_snapshot,
-            has_standalone_writes,
+            has_standalone_writes: files.has_standalone_writes,
             has_standalone_changes: false,
         };
 
@@ -275,6 +288,7 @@ impl DiskWorker {
             staged.sync()?;
             *staged_last = last;
         } else {
+            self.update_commit_point();
             self.log.sync()?;
             self.durable = last;
         }
@@ -305,11 +319,12 @@ impl DiskWorker {
         self.log.is_watermark_synced()
     }
 
-    /// Fsyncs the durability watermark.
+    /// Stores the commit point, and fsyncs the durability watermark if that has changed.
     ///
     /// # Errors
     /// Returns an error if the disk fails.
     pub fn sync_watermark(&mut self) -> Result<(), Error> {
+        self.update_commit_point();
         self.log.sync_watermark()
     }
 
@@ -392,7 +407,7 @@ impl DiskWorker {
     /// # Errors
     /// Returns an error if the disk fails.
     pub fn stop(&mut self, host: &mut impl DiskHost) -> Result<(), Error> {
-        self.log.sync_watermark()?;
+        self.sync_watermark()?;
         host.join_snapshot();
         self.finish_repair(host)?;
         self.log.roll()?;

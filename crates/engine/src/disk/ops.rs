@@ -29,6 +29,7 @@ impl DiskWorker {
             DiskOp::SaveCurrentEpoch(epoch) => self.save_current_epoch(epoch, host)?,
             DiskOp::TreeCommitted(zxid) => {
                 self.accept_files()?;
+                self.check_lost_tail()?;
                 self.handle_tree_committed(zxid);
             }
             DiskOp::UseStaged { snapshot, overlap } => self.use_staged(snapshot, overlap)?,
@@ -43,7 +44,7 @@ impl DiskWorker {
             DiskOp::SaveSecret(record) => self.save_secret(*record)?,
             DiskOp::Quarantine { own, leader } => self.quarantine(own, leader)?,
             DiskOp::SaveMembership(membership) => {
-                host.save_membership(&membership);
+                host.save_membership(&membership)?;
                 host.report(DiskEvent::MembershipSaved);
             }
         }
@@ -65,6 +66,10 @@ impl DiskWorker {
         if self.recovery.is_member && self.has_standalone_writes {
             self.has_standalone_writes = false;
             self.shared.directory.forget_standalone_writes()?;
+        }
+        // An operator may have created it since the start, and then not needed it.
+        if self.recovery.is_member {
+            self.shared.directory.remove_initialize_marker()?;
         }
 
         if self.staged.is_none() {
@@ -138,6 +143,7 @@ impl DiskWorker {
             self.staged.take().expect("a snapshot is staged before it is installed");
         self.replace_files(staged, epoch)?;
         self.durable = last;
+        self.committed = Zxid::ZERO;
         self.since_snapshot = (0, 0);
 
         // A leader's snapshot may end with transactions that it has not committed yet. A standalone
@@ -167,10 +173,11 @@ impl DiskWorker {
         }
 
         self.log.roll()?;
-        let saved = self.save_tail(to.zxid);
+        let saved = self.save_truncated(to.zxid)?;
         let removed = self.shared.directory.truncate(to.zxid)?;
         self.reopen_log(to.zxid);
         self.durable = self.durable.min(to.zxid);
+        self.committed = self.committed.min(self.durable);
         host.report_persisted(to);
 
         let removed: Vec<_> = removed.iter().map(|path| path.display().to_string()).collect();

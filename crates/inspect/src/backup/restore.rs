@@ -22,12 +22,16 @@ use super::target::Target;
 /// How far the new epoch is above the archive's, since elections may have followed the backup.
 const EPOCH_GAP: u32 = base::Epoch::RESTORE_GAP;
 
+type MembersCheck = dyn Fn(&Members) -> Result<()>;
+
 /// The description of a restore.
 pub struct Restore {
     /// The directories to fill; `None` only verifies the archive.
     pub dirs: Option<DirectoryOptions>,
     /// The members in the configuration of those directories, if that is named.
     pub members: Option<Members>,
+    /// Checks the members that the archive names, before anything is written.
+    pub check_source: Box<MembersCheck>,
     /// Where to stop.
     pub point: RestorePoint,
     /// The new epoch, if not the default.
@@ -68,7 +72,9 @@ fn load(
     let coverage = manifest.coverage();
     observer.notice(&format!("reading the backup of {created}: {coverage}"));
     let mut rebuild = rebuild(reader, &manifest, restore.point)?;
-    report_source(restore, &manifest, &rebuild.tree, observer);
+    let members = find_members(&manifest, &rebuild.tree);
+    report_source(restore, &manifest, members.clone(), observer);
+    members.iter().try_for_each(&restore.check_source)?;
 
     let zxid = rebuild.tree.last_zxid();
     if let (RestorePoint::Time(ms), Some(last)) = (restore.point, manifest.last_time_ms)
@@ -128,12 +134,21 @@ pub fn fuzz(bytes: &[u8]) -> bool {
     restore(RestorePoint::End).is_ok()
 }
 
-/// Reports where the archive comes from. A restore on other machines is legitimate, so a mismatch
-/// only warns (C-142).
-fn report_source(restore: &Restore, manifest: &Manifest, tree: &Tree, observer: &dyn Observer) {
+/// The members of the archive's ensemble, if they are known.
+fn find_members(manifest: &Manifest, tree: &Tree) -> Option<Members> {
     let config = tree.node("/zookeeper/config").and_then(|node| node.data());
     let listed = Members::parse(&String::from_utf8_lossy(config.unwrap_or_default()));
-    let members = manifest.members.clone().or(Some(listed).filter(|it| !it.is_standalone()));
+    manifest.members.clone().or(Some(listed).filter(|it| !it.is_standalone()))
+}
+
+/// Reports where the archive comes from. A restore on other machines is legitimate, so a mismatch
+/// only warns (C-142).
+fn report_source(
+    restore: &Restore,
+    manifest: &Manifest,
+    members: Option<Members>,
+    observer: &dyn Observer,
+) {
     let host = manifest.host.clone();
     let place = manifest.source.clone();
     let source = Installation { host, place, members };

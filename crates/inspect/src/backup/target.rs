@@ -160,7 +160,9 @@ impl Target {
             .and_then(|()| self.directory.save_ensemble_file(ensemble))
             .and_then(|()| {
                 self.directory.write_snapshot(&mut FrozenTree::new(tree), options, &mut Unthrottled)
-            });
-        written.map(drop).map_err(|error| error.to_string())
+            })
+            // The restored data may lead beside empty members.
+            .and_then(|_| self.directory.create_initialize_marker());
+        written.map_err(|error| error.to_string())
     }
 }

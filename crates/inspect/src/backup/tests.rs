@@ -105,7 +105,9 @@ impl Fixture {
         let (archive, dirs) = (Some(self.path("archive")), Some(self.dirs(name)));
         let snapshot = SnapshotOptions::default();
         let input = open_raw(archive.as_deref())?;
-        restore(&Restore { dirs, members: None, point, epoch, snapshot }, input, &Silent).map(drop)
+        let check_source = Box::new(|_: &_| Ok(()));
+        let wanted = Restore { dirs, members: None, check_source, point, epoch, snapshot };
+        restore(&wanted, input, &Silent).map(drop)
     }
 
     /// The numbers of the znodes that a restore to `point` brings back.

@@ -1,13 +1,15 @@
 //! The durations of a lease. `docs/internals/failover.md` has the argument.
 
 use base::mutant;
+use zab::LeaseSettings;
 
 use super::GRACE_MS;
+use crate::settings::SessionLimits;
 
 /// The shortest interval between renewals, in milliseconds.
 const RENEWAL_MS_MIN: i64 = 20;
 
-/// The durations of a lease, on which all members must agree.
+/// The durations of a lease. Fast failover is off while those of the voters differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LeaseTerms {
     pub(crate) tick_ms: i64,
@@ -15,6 +17,25 @@ pub(crate) struct LeaseTerms {
 }
 
 impl LeaseTerms {
+    /// What members compare. A reconnect can negotiate a longer timeout than a new leader knows of,
+    /// unless the limits of sessions are equal too.
+    pub(crate) fn settings(self, sessions: &SessionLimits) -> LeaseSettings {
+        LeaseSettings {
+            tick_ms: interval_ms(0, self.tick_ms),
+            sync_ms: interval_ms(0, self.sync_limit_ms),
+            session_ms_min: sessions.timeout_ms_min,
+            session_ms_max: sessions.timeout_ms_max,
+        }
+    }
+
+    /// Terms that also protect the leases of a member with other settings.
+    pub(crate) fn covering(self, other: LeaseSettings) -> LeaseTerms {
+        LeaseTerms {
+            tick_ms: self.tick_ms.max(other.tick_ms.into()),
+            sync_limit_ms: self.sync_limit_ms.max(other.sync_ms.into()),
+        }
+    }
+
     /// For how long after it has sent a renewal a member may send to a client with this timeout.
     /// It is the longest time that keeps the protection within ZooKeeper's `timeout + tickTime`.
     pub(crate) fn duration_ms(self, timeout_ms: i32) -> i64 {

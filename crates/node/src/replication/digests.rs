@@ -66,6 +66,8 @@ pub(crate) struct DigestMonitor {
     /// The leader of the last DIFF that did not fit, and where it stopped to fit, if an earlier
     /// digest of it had matched.
     matched_diff: Option<(ServerId, Zxid)>,
+    /// True from a DIFF that cannot be verified until a snapshot replaces it, or an epoch begins.
+    has_unverified_diff: bool,
     next_request_ms: i64,
     /// True once the tree has matched a leader's digest, or has come from a leader.
     has_matched: bool,
@@ -112,6 +114,7 @@ impl DigestMonitor {
     }
 
     fn end_resyncs(&mut self, outcome: Resync) {
+        self.has_unverified_diff = false;
         for resync in [&mut self.resync, &mut self.diff_resync] {
             if *resync == Resync::AwaitingSnapshot {
                 *resync = outcome;
@@ -135,6 +138,10 @@ impl DigestMonitor {
 
     pub(crate) fn handle_diff_rejected(&mut self) {
         self.diff_resync = Resync::AwaitingSnapshot;
+    }
+
+    pub(crate) fn handle_diff_unverified(&mut self) {
+        self.has_unverified_diff = true;
     }
 
     /// Earlier comparisons may have been with another leader's tree.
@@ -192,6 +199,10 @@ impl DigestMonitor {
         self.has_diverged = true;
     }
 
+    pub(crate) fn has_diverged(&self) -> bool {
+        self.has_diverged
+    }
+
     /// After a mismatch of a restored tree, returns true if the learner must take a snapshot now.
     pub(crate) fn begin_departure(&mut self) -> bool {
         mutant!(DivergedTreeKept, return false);
@@ -210,7 +221,7 @@ impl DigestMonitor {
 
     /// True if the next snapshot takes the place of a rejected DIFF.
     pub(crate) fn replaces_diff(&self) -> bool {
-        self.diff_resync == Resync::AwaitingSnapshot
+        self.diff_resync == Resync::AwaitingSnapshot || self.has_unverified_diff
     }
 
     /// True if the next snapshot replaces a tree that was found to differ. One that a digest of the
@@ -218,7 +229,7 @@ impl DigestMonitor {
     pub(crate) fn is_resyncing(&self) -> bool {
         self.resync == Resync::AwaitingSnapshot
             || self.has_diverged
-            || self.replaces_diff() && self.matched_diff.is_none()
+            || self.diff_resync == Resync::AwaitingSnapshot && self.matched_diff.is_none()
     }
 }
 

@@ -82,6 +82,11 @@ pub(crate) fn check_tree(
     }
 }
 
+/// True if the last transaction of `tree` carries that tree's digest, so the tree is not corrupt.
+pub(crate) fn is_tree_logged(tree: &Tree, history: &History<Entry>) -> bool {
+    tree_digest(tree).is_some_and(|it| logged_digest(it.zxid, tree, history) == Some(it.digest))
+}
+
 /// The digest that a retained transaction carries.
 fn logged_digest(zxid: Zxid, tree: &Tree, history: &History<Entry>) -> Option<u64> {
     let (_, entry) = history.after(Zxid(zxid.0 - 1)).next().filter(|(it, _)| *it == zxid)?;

@@ -147,6 +147,8 @@ pub enum Effect {
     ForeignServer(ForeignServer),
     /// For the log: the leader's DIFF does not fit the tree at this zxid, so a snapshot follows.
     DiffRejected(Zxid),
+    /// For the log: a Java leader's DIFF may have a gap before this zxid, so a snapshot follows.
+    DiffUnverified(Zxid),
     /// Reports the outcome of [`Input::Restore`](crate::Input::Restore).
     RestoreEnded(RestoreOutcome),
     /// Frees a tree that is no longer needed, off the request path.

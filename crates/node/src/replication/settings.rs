@@ -41,6 +41,8 @@ pub struct DurableState {
     pub evidence: Option<zab::Evidence>,
     /// True if a standalone server has written since the member last joined an epoch.
     pub has_standalone_writes: bool,
+    /// As in [`zab::InitialState::is_exempt`].
+    pub is_exempt: bool,
     /// True if an earlier run has recorded a [quarantine](super::DiskOp::Quarantine).
     pub is_quarantined: bool,
     /// The identity of the ensemble that the data belongs to, if it has one.

@@ -140,7 +140,12 @@ impl ServerCore {
         member.push_effect(Effect::StartServing(mode, epoch));
 
         let has_failover = member.peer.failover_timeout_ms().is_some();
-        let terms = member.supports_failover.then(|| self.failover.terms());
+        // The previous leader may have granted leases on the terms of any voter.
+        let voters = member.peer.learners().filter(|learner| !learner.is_observer);
+        let others = voters.filter_map(|voter| voter.other_lease_settings);
+        let terms = others.fold(self.failover.terms(), LeaseTerms::covering);
+        let terms = member.supports_failover.then_some(terms);
+
         let serves_clients = next_zxid.is_none() || member.leader_serves;
         let cx = &mut cx.shared();
 

@@ -149,6 +149,7 @@ impl ServerCore {
         let failover = Failover::new(quorum.me, now.wall_ms, terms);
 
         let mut member = Box::new(QuorumMember::new(quorum, state, now));
+        member.peer.set_lease_settings(terms.settings(&settings.sessions));
         member.own_capabilities = settings.capabilities();
         member.adopt_tree(tree, now);
 

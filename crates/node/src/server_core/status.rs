@@ -181,6 +181,13 @@ impl ServerCore {
         self.replication.member()?.peer.failover_timeout_ms()
     }
 
+    /// A learner of this server whose other timeouts keep it out of fast failover.
+    #[must_use]
+    pub fn find_learner_with_other_timeouts(&self) -> Option<ServerId> {
+        let member = self.replication.member().filter(|member| member.supports_failover)?;
+        member.peer.learners().find(|it| it.other_lease_settings.is_some()).map(|it| it.server)
+    }
+
     /// True if too many voters had lost their data at the last election to rule out lost writes.
     #[must_use]
     pub fn may_lack_writes(&self) -> bool {

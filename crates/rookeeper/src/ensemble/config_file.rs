@@ -5,17 +5,22 @@ use std::{fs, io};
 
 pub(super) struct ConfigFile {
     pub(super) path: PathBuf,
+    /// The file in `dataDir` that would supersede the initial content.
+    pub(super) record: PathBuf,
     /// The content with the members that the command line asks for.
     pub(super) initial: String,
 }
 
 impl ConfigFile {
-    /// Writes the initial content, and discards a pending change of the members.
+    /// Writes the initial content, and discards each other record of the members.
     pub(super) fn reset(&self) -> io::Result<()> {
-        match fs::remove_file(self.path.with_extension("cfg.dynamic.next")) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => fs::write(&self.path, &self.initial),
+        for path in [&self.path.with_extension("cfg.dynamic.next"), &self.record] {
+            match fs::remove_file(path) {
+                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+                _ => {}
+            }
         }
+        fs::write(&self.path, &self.initial)
     }
 
     /// A removed server would refuse to start. With the initial content it follows the leader

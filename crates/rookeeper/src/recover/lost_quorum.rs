@@ -2,9 +2,8 @@
 
 use std::error::Error;
 
-use cli::common::running_members::find_running_members;
 use command::{dates, outln};
-use config::{Ensemble, ServerConfig};
+use config::{Ensemble, ServerConfig, running};
 use formats::escape::escape_field;
 use server::{DataDirectory, Survivor};
 
@@ -60,14 +59,14 @@ pub(super) fn run(
 }
 
 fn check_members(options: &Options, ensemble: &Ensemble) -> Result<(), Box<dyn Error>> {
-    if !ensemble.membership.committed.is_voter(ensemble.me()) {
+    if !ensemble.listed_membership().committed.is_voter(ensemble.me()) {
         return Err("an observer cannot lead; make this server a participant first".into());
     }
     if options.no_probe {
         return Ok(());
     }
 
-    let running = find_running_members(ensemble).map_err(|error| error.text)?;
+    let running = running::find_members(ensemble);
     if running.is_empty() {
         return Ok(());
     }
@@ -83,7 +82,7 @@ fn print_plan(survivor: &Survivor, ensemble: &Ensemble) {
         ensemble.my_id
     );
     survivor.warnings.iter().for_each(|line| outln!("  ! {}", escape_field(line)));
-    if ensemble.membership.pending.is_some() {
+    if ensemble.listed_membership().pending.is_some() {
         outln!("  ! a reconfiguration is pending; an election needs its quorum too");
     }
 
@@ -96,5 +95,7 @@ fn print_plan(survivor: &Survivor, ensemble: &Ensemble) {
     outln!(
         "  continue in epoch {new_epoch} with a new ensemble id, which keeps the old members out"
     );
+    let voters = ensemble.listed_membership().committed.quorum.voters().map(|id| id.0.to_string());
+    outln!("  have the voters {}, as in the configuration", voters.collect::<Vec<_>>().join(", "));
     outln!("  keep the present snapshots and logs as replaced.*");
 }

@@ -1,11 +1,11 @@
-//! Stores the membership in the files beside `zoo.cfg`.
+//! Stores the membership in the files beside `zoo.cfg`, and in the record in `dataDir`.
 //!
 //! # Invariants
 //! - Each file is replaced atomically and durably.
 //! - `zoo.cfg` names a dynamic file only after that is durable.
 //! - The file of a pending configuration stays until `zoo.cfg` names one that is at least as new.
-//!
-//! As in Java, a failure is logged and the server goes on: the directory may be a read-only mount.
+//! - A start finds each membership that was saved: in those files or, since their directory may be
+//!   a read-only mount, in the record.
 
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind, Write};
@@ -16,8 +16,8 @@ use base::ServerId;
 use node::zab::{MemberAddress, Membership, QuorumConfig};
 use platform::file::{NewFile, parent, sync_dir};
 
-use crate::config::dynamic::{ClientKeys, format_dynamic, rewrite_main};
-use crate::config::{ConfigFiles, Ensemble};
+use crate::config::dynamic::{ClientKeys, format_dynamic, plan_client_keys, rewrite_main};
+use crate::config::{ConfigFiles, Ensemble, MemberRecord};
 
 /// A file that could not be read, written or removed.
 struct Failure {
@@ -33,28 +33,37 @@ fn failure_at(path: &Path) -> impl FnOnce(io::Error) -> Failure {
 pub(crate) struct MembershipFiles {
     files: ConfigFiles,
     me: ServerId,
-    /// The committed configuration that a start would read.
+    /// The committed configuration in the files.
     committed: Arc<QuorumConfig>,
     /// The pending configuration in the files.
     pending: Option<Arc<QuorumConfig>>,
     /// This server's line, as last stored.
     own: MemberAddress,
+    data_dir: PathBuf,
+    record: MemberRecord,
 }
 
 impl MembershipFiles {
-    /// Returns `None` without `reconfigEnabled`. Makes the backup of a static `zoo.cfg`.
-    pub(crate) fn open(ensemble: &Ensemble) -> Option<MembershipFiles> {
-        let Membership { committed, pending } = ensemble.membership.clone();
-        let files = ensemble.files.clone()?;
-        let own = ensemble.address.clone();
-        let this = MembershipFiles { files, me: ensemble.me(), committed, pending, own };
+    /// Writes the record. Returns `None` without `reconfigEnabled`. Makes the backup of a static
+    /// `zoo.cfg`.
+    pub(crate) fn open(ensemble: &Ensemble, data_dir: &Path) -> Option<MembershipFiles> {
+        let record = MemberRecord::new(data_dir, ensemble);
+        if let Err(error) = record.save(data_dir) {
+            warn_of_record(data_dir, &error);
+        }
 
-        if let Err(Failure { path, error }) = this.prepare() {
-            let path = path.display();
-            tracing::error!(
-                %path, %error,
-                "cannot prepare the files beside zoo.cfg; with reconfigEnabled, its directory must be writable"
-            );
+        let files = ensemble.files.clone()?;
+        let Membership { committed, pending } = files.stored.clone();
+        let me = ensemble.me();
+        let own = committed.addresses.get(&me).unwrap_or(&ensemble.address).clone();
+        let data_dir = data_dir.to_owned();
+        let mut this = MembershipFiles { files, me, committed, pending, own, data_dir, record };
+
+        if let Err(failure) = this.prepare() {
+            this.warn_of_files(&failure);
+        } else if this.record.outdated.is_some() {
+            // The record has this membership already, so a failure loses nothing.
+            let _ = this.save(&ensemble.membership);
         }
         Some(this)
     }
@@ -70,20 +79,36 @@ impl MembershipFiles {
         self.replace(&self.files.backup(), &self.read_main()?)
     }
 
-    /// Makes the membership durable, or logs why it cannot. The next call tries again.
-    pub(crate) fn save(&mut self, membership: &Membership) {
+    /// Makes the membership durable.
+    ///
+    /// # Errors
+    /// Returns an error if neither the files nor the record can be written.
+    pub(crate) fn save(&mut self, membership: &Membership) -> Result<(), storage::Error> {
         let saved = self.save_committed(&membership.committed);
-        if let Err(Failure { path, error }) =
-            saved.and_then(|()| self.save_pending(membership.pending.as_ref()))
-        {
-            let path = path.display();
-            let stored_version = self.committed.version;
-            tracing::error!(
-                %path, %error, %stored_version,
-                "cannot store the configuration; a restart would begin with outdated members, so \
-                 make zoo.cfg and its directory writable"
-            );
+        let saved = saved.and_then(|()| self.save_pending(membership.pending.as_ref()));
+        if let Err(failure) = &saved {
+            self.warn_of_files(failure);
         }
+
+        self.record.set_membership(membership);
+        self.record.outdated = saved.is_err().then(|| self.committed.clone());
+        match self.record.save(&self.data_dir) {
+            Err(source) if saved.is_err() => {
+                let path = MemberRecord::path(&self.data_dir);
+                return Err(storage::Error::Io { action: "write", path, source });
+            }
+            Err(error) => warn_of_record(&self.data_dir, &error),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    fn warn_of_files(&self, Failure { path, error }: &Failure) {
+        tracing::warn!(
+            path = %path.display(), %error, stored_version = %self.committed.version,
+            "cannot store the configuration beside zoo.cfg; only dataDir has it, where Apache \
+             ZooKeeper does not look"
+        );
     }
 
     fn save_committed(&mut self, config: &Arc<QuorumConfig>) -> Result<(), Failure> {
@@ -149,14 +174,9 @@ impl MembershipFiles {
     }
 }
 
-/// The keys take a port over only if the new line has no client port at all (C-096). A line that
-/// names only the other port closes this one.
-fn plan_client_keys<'a>(old: &'a MemberAddress, new: &MemberAddress) -> [ClientKeys<'a>; 2] {
-    std::array::from_fn(|port| match (old.clients()[port], new.clients()[port]) {
-        (None, None) => ClientKeys::Keep,
-        (Some(lost), None) if !new.has_client_port() => ClientKeys::Set(lost),
-        _ => ClientKeys::Remove,
-    })
+fn warn_of_record(data_dir: &Path, error: &io::Error) {
+    let path = MemberRecord::path(data_dir);
+    tracing::warn!(path = %path.display(), %error, "cannot record the members");
 }
 
 /// Removes a file durably, if it exists.
@@ -211,7 +231,7 @@ mod tests {
         }
 
         fn open(&self) -> MembershipFiles {
-            MembershipFiles::open(&self.start().unwrap().ensemble.unwrap()).unwrap()
+            MembershipFiles::open(&self.start().unwrap().ensemble.unwrap(), self.0.path()).unwrap()
         }
 
         fn stored(&self) -> Membership {
@@ -234,11 +254,11 @@ mod tests {
         let (original, mut files) = (folder.text("zoo.cfg"), folder.open());
         let proposed = Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[ONE]) };
         for membership in [active(10, &[ONE]), proposed] {
-            files.save(&membership);
+            files.save(&membership).unwrap();
             assert_eq!(folder.stored(), membership);
         }
         assert_eq!(folder.text("zoo.cfg.dynamic.next"), format!("{ONE}\n{TWO}\nversion=b"));
-        files.save(&active(11, &[ONE, TWO]));
+        files.save(&active(11, &[ONE, TWO])).unwrap();
         assert_eq!(folder.stored(), active(11, &[ONE, TWO]));
         assert_eq!(folder.text("zoo.cfg.dynamic.b"), format!("{ONE}\n{TWO}"));
         assert_eq!(folder.text("zoo.cfg.bak"), original);
@@ -260,23 +280,81 @@ mod tests {
         for obstacle in ["zoo.cfg.dynamic.b", "zoo.cfg"] {
             let folder = Folder::new(ONE);
             let mut files = folder.open();
-            files.save(&proposed);
+            files.save(&proposed).unwrap();
             let main = folder.text("zoo.cfg");
             assert!(remove(&folder.path(obstacle)).is_ok());
             fs::create_dir(folder.path(obstacle)).unwrap();
-            files.save(&active(11, &[ONE, TWO]));
+            files.save(&active(11, &[ONE, TWO])).unwrap();
             fs::remove_dir(folder.path(obstacle)).unwrap();
             if obstacle == "zoo.cfg" {
                 fs::write(folder.path(obstacle), main).unwrap();
             }
-            assert_eq!(folder.stored(), proposed, "{obstacle}");
+            assert_eq!(folder.stored(), active(11, &[ONE, TWO]), "{obstacle}");
+            let stored = folder.start().unwrap().ensemble.unwrap().files.unwrap().stored;
+            assert_eq!(stored, proposed, "{obstacle}");
             let next = folder.text("zoo.cfg.dynamic.next");
-            files.save(&active(11, &[ONE, TWO]));
+            files.save(&active(11, &[ONE, TWO])).unwrap();
             // A crash before the last step leaves this file.
             fs::write(folder.path("zoo.cfg.dynamic.next"), next).unwrap();
             assert_eq!(folder.stored(), active(11, &[ONE, TWO]), "{obstacle}");
             folder.open();
             assert!(!folder.path("zoo.cfg.dynamic.next").exists());
+        }
+    }
+
+    /// C-254
+    #[test]
+    fn the_record_counts_only_while_zoo_cfg_has_the_lines_that_it_has_superseded() {
+        let folder = Folder::new(&format!("clientPort=3\n{ONE}"));
+        let original = folder.text("zoo.cfg");
+        let moved = active(11, &["server.1=a:1:2:participant;0.0.0.0:4", TWO]);
+        folder.open().save(&moved).unwrap();
+
+        // A start in between does not forget the first lines, which a template brings back.
+        for _ in 0..2 {
+            folder.open();
+            fs::write(folder.path("zoo.cfg"), &original).unwrap();
+            assert_eq!(folder.stored(), moved);
+            assert_eq!(folder.start().unwrap().listen.port, 4);
+        }
+
+        fs::write(folder.path("zoo.cfg"), format!("{original}\nserver.3=c:1:2")).unwrap();
+        assert_eq!(folder.stored(), active(0, &[ONE, "server.3=c:1:2"]));
+    }
+
+    /// C-254
+    #[test]
+    fn the_record_supersedes_each_earlier_list_whatever_its_version_was() {
+        let folder = Folder::new(ONE);
+        let template = folder.text("zoo.cfg");
+        folder.open().save(&active(10, &[ONE])).unwrap();
+        // As after an upgrade, the first record begins with a list that has a version.
+        MemberRecord::remove(folder.0.path()).unwrap();
+
+        let last = active(12, &[ONE, "server.3=c:1:2:participant"]);
+        let mut files = folder.open();
+        files.save(&active(11, &[ONE, TWO])).unwrap();
+        files.save(&last).unwrap();
+        let rewritten = folder.text("zoo.cfg");
+        for text in [template.clone(), format!("{template}\n{TWO}")] {
+            fs::write(folder.path("zoo.cfg"), text).unwrap();
+            assert_eq!(folder.stored(), last);
+        }
+
+        // An edit of the current dynamic file is no template.
+        fs::write(folder.path("zoo.cfg"), rewritten).unwrap();
+        fs::write(folder.path("zoo.cfg.dynamic.c"), ONE).unwrap();
+        assert_eq!(folder.stored(), active(12, &[ONE]));
+    }
+
+    #[test]
+    fn a_save_fails_if_no_start_would_find_it() {
+        let folder = Folder::new(ONE);
+        let mut files = folder.open();
+        for (name, is_saved) in [("zoo.cfg", true), ("rookeeper.members", false)] {
+            fs::remove_file(folder.path(name)).unwrap();
+            fs::create_dir(folder.path(name)).unwrap();
+            assert_eq!(files.save(&active(11, &[ONE, TWO])).is_ok(), is_saved);
         }
     }
 
@@ -295,7 +373,7 @@ mod tests {
         let folder = Folder::new(ONE);
         let mut files = folder.open();
         for version in [10, 11] {
-            files.save(&active(version, &["server.1=a:1:2"]));
+            files.save(&active(version, &["server.1=a:1:2"])).unwrap();
             assert_eq!(folder.start().unwrap().listen.port, 3);
         }
     }
@@ -305,11 +383,13 @@ mod tests {
     fn an_unlisted_server_starts_only_if_a_pending_change_adds_it() {
         let folder = Folder::new(&format!("{ONE}\n{TWO}"));
         let mut files = folder.open();
-        files.save(&active(10, &[TWO]));
+        files.save(&active(10, &[TWO])).unwrap();
         let error = folder.start().unwrap_err();
         assert_eq!(error.exit_code(), 1);
         assert!(error.to_string().contains("My id 1 not in the peer list"), "{error}");
-        files.save(&Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[TWO]) });
+        files
+            .save(&Membership { pending: Some(config(11, &[ONE, TWO])), ..active(10, &[TWO]) })
+            .unwrap();
         assert_eq!(folder.start().unwrap().listen.port, 3);
     }
 
@@ -326,7 +406,7 @@ mod tests {
             (13, ";;6", (false, Some(6))),
             (14, "", (false, Some(6))),
         ] {
-            files.save(&active(version, &[&format!("server.1=a:1:2{ports}")]));
+            files.save(&active(version, &[&format!("server.1=a:1:2{ports}")])).unwrap();
             let listen = folder.start().unwrap().listen;
             assert_eq!((listen.has_plain_port, listen.secure.map(|it| it.port)), expected);
         }

@@ -61,10 +61,11 @@ pub(crate) struct DiskThread {
 
 impl DiskThread {
     pub(crate) fn new(driver: Arc<Driver>, config: &ServerConfig) -> DiskThread {
+        let open = |ensemble| MembershipFiles::open(ensemble, &config.dirs.data_dir);
         DiskThread {
             driver,
             fsync_warning: Duration::from_millis(config.txn_log.fsync_warning_threshold_ms),
-            membership_files: config.ensemble.as_ref().and_then(MembershipFiles::open),
+            membership_files: config.ensemble.as_ref().and_then(open),
             logged: Arc::default(),
             watermark_synced: Instant::now(),
             watermark: WatermarkSchedule::default(),
@@ -138,6 +139,8 @@ impl DiskThread {
         while work.is_none() && !self.driver.log.is_closed() {
             self.start_requested_snapshot(worker)?;
             worker.check_files(self.now_ms(), self)?;
+            // A commit may have arrived after the watermark's fsync.
+            worker.sync_watermark()?;
             let log = &self.driver.log;
             work = log.take(log.has_snapshot_request().then_some(SNAPSHOT_REQUEST_INTERVAL));
         }
@@ -210,9 +213,9 @@ impl DiskHost for DiskThread {
         self.driver.on_persisted(position);
     }
 
-    fn save_membership(&mut self, membership: &Membership) {
+    fn save_membership(&mut self, membership: &Membership) -> Result<(), Error> {
         let files = self.membership_files.as_mut().expect("a static membership never changes");
-        files.save(membership);
+        files.save(membership)
     }
 
     fn report(&mut self, event: DiskEvent) {

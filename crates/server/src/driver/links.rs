@@ -195,6 +195,7 @@ impl PeerLinks {
             | Effect::StartServing(..)
             | Effect::ForeignServer(_)
             | Effect::DiffRejected(_)
+            | Effect::DiffUnverified(_)
             | Effect::Append(_)
             | Effect::Disk(_)
             | Effect::RestoreEnded(_) => {}

@@ -44,6 +44,10 @@ impl StateLog {
                 %zxid,
                 "the leader's DIFF does not fit this server's tree; asking for a snapshot"
             ),
+            Effect::DiffUnverified(zxid) => tracing::info!(
+                %zxid,
+                "no digest shows that the leader's DIFF has no gap; asking for a snapshot"
+            ),
             Effect::SendSnapshot { to, since, view, .. } => {
                 let mode = if since.is_some() { "DIFF-from-log-or-SNAP" } else { "SNAP" };
                 log_sync(me, *to, mode, view.last_zxid());

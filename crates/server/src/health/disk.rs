@@ -93,10 +93,11 @@ impl DiskCheck {
             Finding::new(Kind::DirectoryUnwritable, problem, remedy)
         });
 
-        // A member starts without writing its configuration, but forgets each reconfiguration.
+        // A member starts without writing its configuration, and then stores it only in `dataDir`.
         let of_config = self.config_dir.as_deref().and_then(refusal).map(|place| {
             let problem = format!("reconfigEnabled needs to write in {place}");
-            let remedy = "make it writable, or a restart would begin with outdated members";
+            let remedy =
+                "make it writable before you return to Apache ZooKeeper or an older release";
             Finding::new(Kind::ConfigUnwritable, problem, remedy)
         });
         of_data.chain(of_config).collect()

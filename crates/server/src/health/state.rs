@@ -17,6 +17,7 @@ pub(super) fn check(driver: &Driver, services: &Services) -> Vec<Finding> {
     let findings = [
         check_own_refusal(driver).or_else(|| check_obstacle(driver)),
         check_passwords(driver),
+        check_timeouts(driver),
         check_memory(driver),
         check_limits_file(services),
         check_audit(driver),
@@ -87,6 +88,15 @@ fn check_passwords(driver: &Driver) -> Option<Finding> {
         ),
         "start this release there, or run `rookeeper cluster passwords java --config zoo.cfg` on a \
          member that serves",
+    ))
+}
+
+fn check_timeouts(driver: &Driver) -> Option<Finding> {
+    let server = driver.lock().engine.core.find_learner_with_other_timeouts()?.0;
+    Some(Finding::new(
+        Kind::TimeoutsDiffer,
+        format!("server {server} has other timeouts, which turns fast failover off"),
+        "give all members the same tickTime, syncLimit, minSessionTimeout and maxSessionTimeout",
     ))
 }
 

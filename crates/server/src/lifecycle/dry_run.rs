@@ -18,6 +18,7 @@ use crate::config::ServerConfig;
 use crate::health::counters;
 use crate::health::disk::{DiskCheck, TreeSize, nearest};
 use crate::lifecycle::audit::probe_audit;
+use crate::lifecycle::lone_member::LoneMemberCheck;
 use crate::lifecycle::ports::probe_ports;
 use crate::lifecycle::recovery::check_database;
 use crate::lifecycle::settings::engine_settings;
@@ -83,8 +84,10 @@ impl DryRun {
         let disk = Arc::new(OverlayDisk::default());
         let directory = DataDirectory::open_on(disk, &config.dirs.options())?;
         let settings = engine_settings(config);
+        let lone_member = LoneMemberCheck::begin(config)?;
         let (recovered, loss) = engine::recover_tree(&directory, &settings, progress)?;
         check_database(config, &recovered)?;
+        lone_member.finish(&recovered.tree)?;
         check_room(config, &recovered)?;
         let mut report = DryRun::describe(config, &directory, &recovered, ports_in_use)?;
         engine::boot::<()>(Arc::new(directory), &settings, recovered, Clock::start().now(), 0)?;

@@ -10,6 +10,7 @@ mod io_threads;
 mod limits_file;
 mod listeners;
 mod liveness;
+mod lone_member;
 mod ports;
 mod recovery;
 mod settings;
@@ -70,6 +71,9 @@ pub enum ServerError {
     /// There is no database, and creating one is disabled.
     #[error("{0}")]
     Unformatted(String),
+    /// A member would serve alone, beside its ensemble.
+    #[error("{0}")]
+    LoneMember(String),
     /// A port cannot be bound.
     #[error("cannot listen on {address}: {source}{hint}")]
     Listen {
@@ -104,6 +108,7 @@ impl ServerError {
             ServerError::Storage(storage::Error::Directory { .. }) => 3,
             ServerError::Storage(_)
             | ServerError::Unformatted(_)
+            | ServerError::LoneMember(_)
             | ServerError::Listen { .. }
             | ServerError::Tls(_)
             | ServerError::AuditFile { .. }

@@ -9,6 +9,7 @@ use storage::{Case, DataDirectory, Origin, Progress, Recovered};
 use crate::config::ServerConfig;
 use crate::lifecycle::ServerError;
 use crate::lifecycle::auth_gaps;
+use crate::lifecycle::lone_member::LoneMemberCheck;
 use crate::lifecycle::systemd::ServiceManager;
 
 /// Interval between progress reports, in the log and to systemd.
@@ -69,10 +70,12 @@ pub(crate) fn recover(
     metrics: &Metrics,
     systemd: Option<&ServiceManager>,
 ) -> Result<Recovered, ServerError> {
+    let lone_member = LoneMemberCheck::begin(config)?;
     let mut stopwatch = Stopwatch::start();
     let recovered =
         engine::recover(directory, settings, &mut |it| stopwatch.on_progress(it, systemd))?;
     check_database(config, &recovered)?;
+    lone_member.finish(&recovered.tree)?;
 
     auth_gaps::find(config, &recovered.tree).iter().for_each(|gap| tracing::warn!("{gap}"));
     if recovered.origin != Origin::Unformatted {

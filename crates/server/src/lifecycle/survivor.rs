@@ -14,7 +14,7 @@ use storage::{
 };
 use wire::{Limits, Reader, TxnHeader};
 
-use crate::config::ServerConfig;
+use crate::config::{MemberRecord, ServerConfig};
 use crate::lifecycle::settings::engine_settings;
 use crate::runtime::random_seed;
 
@@ -113,6 +113,18 @@ impl Survivor {
         engine::set_ensemble_id(directory, id)?;
         directory.save_epoch(EpochFile::Accepted, epoch)?;
         staged.install(epoch, OldFiles::Kept)?;
+
+        // The replacements are empty, and the lost machines never return.
+        directory.create_initialize_marker()?;
+
+        // The operator may have listed the new members as they once were.
+        let data_dir = &config.dirs.data_dir;
+        let path = MemberRecord::path(data_dir);
+        MemberRecord::remove(data_dir).map_err(|source| Error::Io {
+            action: "remove",
+            path,
+            source,
+        })?;
         Ok(id)
     }
 }

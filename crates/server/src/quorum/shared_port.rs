@@ -4,7 +4,6 @@
 //! server does that only for a shared address. It keeps any other open, so that a port in use stops
 //! the start, and a learner never waits for the leader's bind.
 
-use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
 
 use base::ServerId;
@@ -59,14 +58,11 @@ async fn are_distinct(own: &ListenAddress, other: &ListenAddress) -> std::io::Re
     let Resolved::FirstOf(others) = other.resolve().await? else { return Ok(false) };
 
     Ok(match own.resolve().await? {
-        Resolved::Everywhere(_) => !others.iter().any(|other| is_local(other.ip())),
+        Resolved::Everywhere(_) => {
+            !others.iter().any(|other| platform::host::has_address(other.ip()))
+        }
         Resolved::FirstOf(own) => !others.iter().any(|other| own.contains(other)),
     })
-}
-
-/// True if this machine has the address.
-fn is_local(ip: IpAddr) -> bool {
-    UdpSocket::bind((ip, 0)).is_ok()
 }
 
 #[cfg(test)]

@@ -8,8 +8,10 @@ use base::{Epoch, Zxid};
 use super::DataDirectory;
 use crate::disk::Access;
 use crate::error::Error;
-use crate::log::{LogReader, LogStep, list_logs, save_tail};
-use crate::old_files::{OldFiles, Replaced, remove_if_exists};
+use crate::log::{LogReader, LogStep, list_logs, read_commit_point, save_tail};
+use crate::old_files::{
+    OldFiles, Replaced, find_unused_name, loss_marker, mark_loss, remove_if_exists,
+};
 use crate::staging::names;
 
 /// The `replaced.*` files of a server.
@@ -29,6 +31,40 @@ impl DataDirectory {
     /// Returns an error if the disk fails. The log is unchanged.
     pub fn save_tail(&self, after: Zxid) -> Result<Option<PathBuf>, Error> {
         save_tail(&*self.disk, &self.layout.log_dir, after)
+    }
+
+    /// The last transaction that an earlier run has recorded as committed, or 0.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn read_commit_point(&self) -> Result<Zxid, Error> {
+        read_commit_point(&*self.disk, &self.layout.log_dir)
+    }
+
+    /// Like [`DataDirectory::save_tail`], for a tail with commits: the copy is named `replaced.*`,
+    /// and is marked as a loss.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails. The log is unchanged.
+    pub fn save_lost_tail(&self, after: Zxid) -> Result<Option<PathBuf>, Error> {
+        let Some(saved) = self.save_tail(after)? else { return Ok(None) };
+
+        let dir = &self.layout.log_dir;
+        let name = saved.file_name().unwrap_or_default().to_string_lossy();
+        let kept = dir.join(find_unused_name(&name, &names(&*self.disk, dir)?));
+        self.disk.rename(&saved, &kept).map_err(Error::io("rename", &saved))?;
+
+        mark_loss(&*self.disk, dir, after)?;
+        Ok(Some(kept))
+    }
+
+    /// Undoes [`DataDirectory::save_lost_tail`], because the log has those commits again.
+    ///
+    /// # Errors
+    /// Returns an error if the disk fails.
+    pub fn remove_lost_tail(&self, after: Zxid, kept: &Path) -> Result<(), Error> {
+        remove_if_exists(&*self.disk, &loss_marker(&self.layout.log_dir, after))?;
+        remove_if_exists(&*self.disk, kept)
     }
 
     fn list_replaced(&self) -> Result<Vec<(PathBuf, Replaced)>, Error> {

@@ -13,7 +13,7 @@ use crate::error::Error;
 use crate::file_name::{ENSEMBLE_FILE, FileName, QUARANTINE_FILE};
 use crate::log::{Watermark, find_end, list_logs};
 use crate::old_files::{OldFiles, remove_if_exists};
-use crate::recovery::{INITIALIZE_MARKER, find_unsynced_empty_logs};
+use crate::recovery::find_unsynced_empty_logs;
 use crate::snapshot::valid_snapshots;
 use crate::staging::{STAGED_PREFIX, names};
 
@@ -69,12 +69,8 @@ impl DataDirectory {
     /// # Errors
     /// If the disk fails.
     pub fn accept_restored_files(&self) -> Result<(), Error> {
-        if let Some(dir) = self.layout.snap_dir.parent()
-            && !self.has_data_files()?
-        {
-            let marker = dir.join(INITIALIZE_MARKER);
-            self.disk.create(&marker).map_err(Error::io("create", &marker))?;
-            self.disk.sync_dir(dir).map_err(Error::io("sync", dir))?;
+        if !self.has_data_files()? {
+            self.create_initialize_marker()?;
         }
 
         self.remove_unsynced_empty_logs()?;

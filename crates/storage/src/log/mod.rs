@@ -32,7 +32,8 @@ pub use truncate::truncate_log;
 #[cfg(test)]
 pub(crate) use watermark::fingerprint;
 pub(crate) use watermark::{
-    WATERMARK_FILE, Watermark, lower_watermark, read_fingerprint, record_log_name, remove_watermark,
+    WATERMARK_FILE, Watermark, lower_watermark, read_commit_point, read_fingerprint,
+    record_log_name, remove_watermark,
 };
 pub use writer::{LogOptions, LogWriter};
 

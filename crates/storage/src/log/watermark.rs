@@ -8,13 +8,17 @@
 //! file = two slots of 4096 bytes
 //! slot = "RKSY", int 1, long sequence number, long first zxid of the log, long bytes,
 //!        long last zxid, int fingerprint, int CRC-32,
-//!        optionally (long inode, long creation time, int CRC-32 of all before), zeros
+//!        optionally (long inode, long creation time, int CRC-32 of all before) or 20 zeros,
+//!        optionally (long commit point, int CRC-32 of the first 44 bytes and this long), zeros
 //! ```
 //! The fingerprint is the CRC-32 of the log's first bytes after its header. It distinguishes the
 //! log from one of the same name that another server wrote.
 //!
 //! Inode and creation time are those of the watermark file itself, so they show when it is a copy.
 //! Version 0.1.0 neither reads nor writes them, and its writes invalidate their checksum.
+//!
+//! The commit point is a transaction that a member knows to be committed. It may lag, because it
+//! costs no fsync of its own. Releases up to 0.4.0 ignore it, and their writes invalidate it.
 //!
 //! With a separate `dataLogDir`, a second watermark file in the snapshot directory records only the
 //! name of the newest log ([`record_log_name`]).
@@ -50,6 +54,9 @@ const RECORD_BYTES: usize = 48;
 
 /// The used bytes of a slot that also holds the file's identity.
 const IDENTIFIED_BYTES: usize = RECORD_BYTES + 20;
+
+/// The used bytes of a slot that also holds a commit point.
+const COMMITTED_BYTES: usize = IDENTIFIED_BYTES + 12;
 
 /// The bytes of the first entry that identify a log: checksum, length, session, cxid and zxid.
 const FINGERPRINT_BYTES: usize = 32;
@@ -107,19 +114,10 @@ impl Watermark {
         disk: &dyn Disk,
         dir: &Path,
     ) -> Result<Option<(Watermark, bool)>, Error> {
-        let path = dir.join(WATERMARK_FILE);
-        let file = match disk.open(&path, Access::Read) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-            // Another user's file. The watermark is optional, and the next write replaces the file.
-            Err(e) if e.kind() == io::ErrorKind::PermissionDenied => return Ok(None),
-            Err(e) => return Err(Error::io("open", &path)(e)),
-            Ok(file) => file,
-        };
-        let Some(slot) = newest(&*file, &path)? else { return Ok(None) };
-
-        let identities = file.identity().zip(slot.written_to);
-        let is_copy = identities.is_some_and(|(now, then)| now.differs_from(then));
-        Ok(Some((slot.watermark, is_copy)))
+        Ok(read_slot(disk, dir)?.map(|(slot, identity)| {
+            let identities = identity.zip(slot.written_to);
+            (slot.watermark, identities.is_some_and(|(now, then)| now.differs_from(then)))
+        }))
     }
 
     /// True if the watermark describes the log at `path`, and not a log of the same name that
@@ -200,11 +198,47 @@ fn identity_in(slot: &[u8]) -> Option<FileIdentity> {
     Some(FileIdentity { inode: word(0)?, birth_ns: word(8)? })
 }
 
+/// The bytes that add a commit point to the slot with this record.
+fn encode_commit_point(record: &[u8], committed: Zxid) -> [u8; 12] {
+    let mut bytes = [0; 12];
+    bytes[..8].copy_from_slice(&committed.0.to_be_bytes());
+
+    let mut sum = crc32fast::Hasher::new();
+    sum.update(&record[..RECORD_BYTES - 4]);
+    sum.update(&bytes[..8]);
+    bytes[8..].copy_from_slice(&sum.finalize().to_be_bytes());
+    bytes
+}
+
+fn commit_point_in(slot: &[u8]) -> Option<Zxid> {
+    let bytes = slot.get(IDENTIFIED_BYTES..COMMITTED_BYTES)?;
+    let committed = Zxid(i64::from_be_bytes(*bytes.first_chunk()?));
+    (encode_commit_point(slot, committed) == bytes).then_some(committed)
+}
+
+/// The commit point in the watermark file of `dir`, or 0 if there is none.
+pub(crate) fn read_commit_point(disk: &dyn Disk, dir: &Path) -> Result<Zxid, Error> {
+    Ok(read_slot(disk, dir)?.map_or(Zxid::ZERO, |(slot, _)| slot.committed))
+}
+
+/// The newest slot in `dir`, and the present identity of its file.
+fn read_slot(disk: &dyn Disk, dir: &Path) -> Result<Option<(Slot, Option<FileIdentity>)>, Error> {
+    let path = dir.join(WATERMARK_FILE);
+    let file = match disk.open(&path, Access::Read) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
+        // Another user's file. The watermark is optional, and the next write replaces the file.
+        Err(e) if e.kind() == io::ErrorKind::PermissionDenied => return Ok(None),
+        opened => opened.map_err(Error::io("open", &path))?,
+    };
+    Ok(newest(&*file, &path)?.map(|slot| (slot, file.identity())))
+}
+
 /// A valid slot.
 struct Slot {
     number: u64,
     watermark: Watermark,
     written_to: Option<FileIdentity>,
+    committed: Zxid,
 }
 
 /// Returns the valid slot with the higher sequence number.
@@ -214,7 +248,8 @@ fn newest(file: &dyn DiskFile, path: &Path) -> Result<Option<Slot>, Error> {
 
     let slots = bytes[..read].chunks(SLOT_BYTES).filter_map(|slot| {
         let (number, watermark) = Watermark::from_slot(slot)?;
-        Some(Slot { number, watermark, written_to: identity_in(slot) })
+        let committed = commit_point_in(slot).unwrap_or(Zxid::ZERO);
+        Some(Slot { number, watermark, written_to: identity_in(slot), committed })
     });
     Ok(slots.max_by_key(|slot| slot.number))
 }
@@ -229,6 +264,9 @@ pub(super) struct WatermarkFile {
     /// number, until they are fsynced.
     durable_seq: u64,
     watermark: Watermark,
+    /// The commit point for the next write.
+    committed: Zxid,
+    is_commit_point_written: bool,
     is_synced: bool,
 }
 
@@ -248,15 +286,24 @@ impl WatermarkFile {
         let file = file.map_err(Error::io("open", &path))?;
 
         let nothing = Watermark::at_zxid(Zxid::ZERO, Zxid::ZERO);
-        let (durable_seq, watermark) =
-            newest(&*file, &path)?.map_or((0, nothing), |slot| (slot.number, slot.watermark));
+        let (durable_seq, watermark, committed) = newest(&*file, &path)?
+            .map_or((0, nothing, Zxid::ZERO), |slot| (slot.number, slot.watermark, slot.committed));
 
         // A killed process may not have fsynced the newer slot, and the next write overwrites the
         // other one.
         file.sync_data().map_err(Error::io("sync", &path))?;
 
         let identity = file.identity();
-        Ok(WatermarkFile { file, path, identity, durable_seq, watermark, is_synced: true })
+        Ok(WatermarkFile {
+            file,
+            path,
+            identity,
+            durable_seq,
+            watermark,
+            committed,
+            is_commit_point_written: true,
+            is_synced: true,
+        })
     }
 
     /// Durably records the end of an existing log file, which is appended to next.
@@ -280,8 +327,19 @@ impl WatermarkFile {
         self.write(Watermark { bytes, last, ..self.watermark })
     }
 
-    /// Fsyncs the watermark if it has changed.
+    /// Raises the commit point. It is written with the next watermark.
+    pub(super) fn record_committed(&mut self, zxid: Zxid) {
+        if zxid > self.committed {
+            self.committed = zxid;
+            self.is_commit_point_written = false;
+        }
+    }
+
+    /// Writes the commit point if it has risen, and fsyncs the watermark if that has changed.
     pub(super) fn sync_if_dirty(&mut self) -> Result<(), Error> {
+        if !self.is_commit_point_written {
+            self.write_slot()?;
+        }
         if self.is_synced { Ok(()) } else { self.sync() }
     }
 
@@ -297,16 +355,26 @@ impl WatermarkFile {
     fn write(&mut self, watermark: Watermark) -> Result<(), Error> {
         self.watermark = watermark;
         self.is_synced = false;
+        self.write_slot()
+    }
+
+    fn write_slot(&mut self) -> Result<(), Error> {
+        // A truncation may have removed the commit point, and its zxid can then be used again.
+        self.committed = self.committed.min(self.watermark.last);
+        self.is_commit_point_written = true;
 
         // All writes until the next fsync go to one slot, so a torn one spares the durable slot.
         let number = self.durable_seq + 1;
-        let record = watermark.to_slot(number);
+        let record = self.watermark.to_slot(number);
+        let mut slot = [0; COMMITTED_BYTES];
+        slot[..RECORD_BYTES].copy_from_slice(&record);
+        if let Some(identity) = self.identity {
+            slot[..IDENTIFIED_BYTES].copy_from_slice(&with_identity(record, identity));
+        }
+        slot[IDENTIFIED_BYTES..].copy_from_slice(&encode_commit_point(&record, self.committed));
+
         let offset = number % 2 * SLOT_BYTES as u64;
-        let written = match self.identity {
-            Some(identity) => self.file.write_at(&with_identity(record, identity), offset),
-            None => self.file.write_at(&record, offset),
-        };
-        written.map_err(Error::io("write", &self.path))
+        self.file.write_at(&slot, offset).map_err(Error::io("write", &self.path))
     }
 
     fn sync(&mut self) -> Result<(), Error> {
@@ -375,6 +443,23 @@ mod tests {
             damaged[at] ^= 1;
             assert_eq!(Watermark::from_slot(&damaged), None, "byte {at}");
             assert_eq!(Watermark::from_slot(&slot[..at]), None);
+        }
+    }
+
+    #[test]
+    fn the_commit_point_outlasts_later_watermarks_but_no_truncation() {
+        let (disk, dir) = (crate::FakeDisk::new(), Path::new("/data"));
+        disk.create_dir(dir).unwrap();
+        ONE.save(&disk, dir).unwrap();
+
+        let mut file = WatermarkFile::open(&disk, dir).unwrap();
+        file.record_committed(Zxid(2));
+        file.sync_if_dirty().unwrap();
+        assert_eq!(file.durable_seq, 1, "the commit point has cost an fsync");
+
+        for (last, expected) in [(5, 2), (1, 1), (5, 1)] {
+            Watermark { last: Zxid(last), ..ONE }.save(&disk, dir).unwrap();
+            assert_eq!(read_commit_point(&disk, dir).unwrap(), Zxid(expected));
         }
     }
 

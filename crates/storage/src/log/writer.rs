@@ -254,6 +254,14 @@ impl LogWriter {
         std::mem::take(&mut self.is_rewritten)
     }
 
+    /// Records that the log is committed up to `zxid`, which must be durable. The watermark's next
+    /// write stores that, and so does [`sync_watermark`](LogWriter::sync_watermark).
+    pub fn record_committed(&mut self, zxid: Zxid) {
+        if let Some(watermark) = &mut self.watermark {
+            watermark.record_committed(zxid);
+        }
+    }
+
     /// True if the latest watermark is durable.
     #[must_use]
     pub fn is_watermark_synced(&self) -> bool {

@@ -26,6 +26,7 @@ use base::{SessionId, Zxid, mutant};
 use tree::Tree;
 use wire::{OpCode, Txn, TxnHeader};
 
+use crate::directory::initialize::is_empty_marker;
 use crate::disk::Disk;
 use crate::epochs::EpochFile;
 use crate::error::Error;
@@ -39,7 +40,7 @@ pub use remains::Remains;
 pub use replay::LogTail;
 use replay::{LogOrder, Replay};
 use scan::DirectoryScan;
-pub(crate) use scan::{INITIALIZE_MARKER, find_unsynced_empty_logs};
+pub(crate) use scan::find_unsynced_empty_logs;
 
 /// The timeout of a session that is known only from its ephemerals, in milliseconds.
 const UNKNOWN_TIMEOUT_MS: i32 = 10_000;
@@ -205,7 +206,7 @@ pub(crate) fn start_empty(
 ///
 /// First completes the installation of a leader's snapshot, if one was interrupted after its commit
 /// point. Nothing else is changed until it is certain that the server may start. Then unfinished
-/// files of earlier runs and the `initialize` marker are removed.
+/// files of earlier runs are removed, and an `initialize` marker that has served its purpose.
 ///
 /// # Errors
 /// Returns [`Error::Refused`] with the matching case, or an I/O error.
@@ -516,8 +517,10 @@ impl Recovery<'_> {
         self.ensure_snapshot(&mut replay.tree, origin)?;
         self.layout.record_newest_log(self.disk);
 
-        // Remove the `initialize` markers last, once the new database is durable.
-        for marker in &scan.markers {
+        // Remove the `initialize` markers last, once the new database is durable. A member needs
+        // an empty one until it serves.
+        let is_needed = |marker| self.options.is_member && is_empty_marker(self.disk, marker);
+        for marker in scan.markers.iter().filter(|marker| !is_needed(marker)) {
             self.disk.remove(marker).map_err(Error::io("remove", marker))?;
         }
 

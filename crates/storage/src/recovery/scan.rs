@@ -21,8 +21,6 @@ use crate::old_files::REPLACED_PREFIX;
 use crate::snapshot::{Candidate, candidates};
 use crate::staging::STAGED_PREFIX;
 
-pub(crate) const INITIALIZE_MARKER: &str = "initialize";
-
 /// The content of the data directories.
 pub(super) struct DirectoryScan {
     /// Files with a snapshot's name, newest first.
@@ -42,13 +40,12 @@ impl DirectoryScan {
             snapshots: candidates(disk, &layout.snap_dir)?,
             logs: crate::log::list_logs(disk, &layout.log_dir)?,
             unfinished: Vec::new(),
-            markers: Vec::new(),
+            markers: layout.find_initialize_markers(disk)?,
             findings: Vec::new(),
         };
 
         for dir in layout.dirs() {
             scan.scan_dir(disk, dir)?;
-            scan.find_marker(disk, dir)?;
         }
         Ok(scan)
     }
@@ -106,21 +103,6 @@ impl DirectoryScan {
                 _ => {}
             }
             self.findings.push(new_finding(case, path));
-        }
-        Ok(())
-    }
-
-    /// Java looks for the marker only in `dataLogDir`, but its script creates it in `dataDir`. Both
-    /// count here.
-    fn find_marker(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
-        let Some(parent) = dir.parent() else {
-            return Ok(());
-        };
-
-        let entries = disk.list(parent).map_err(Error::io("list", parent))?;
-        let is_marker = |entry: &Entry| entry.is_file && entry.name == INITIALIZE_MARKER;
-        if entries.iter().any(is_marker) {
-            self.markers.push(parent.join(INITIALIZE_MARKER));
         }
         Ok(())
     }

@@ -192,8 +192,30 @@ impl ConfigState {
     /// foreign list, which then cannot have a leader of its own.
     pub(crate) fn is_epoch_quorum(&self, agrees: impl Fn(ServerId) -> bool) -> bool {
         self.is_election_quorum(&agrees)
-            && (self.is_foreign_list_waived()
-                || self.foreign_lists().all(|(_, list)| list.quorum.is_met(&agrees)))
+            && self.binding_lists().all(|list| list.quorum.is_met(&agrees))
+    }
+
+    /// The foreign lists of which a new leader needs a quorum.
+    fn binding_lists(&self) -> impl Iterator<Item = &Arc<QuorumConfig>> {
+        let is_waived = self.is_foreign_list_waived();
+        self.foreign_lists().map(|(_, list)| list).filter(move |_| !is_waived)
+    }
+
+    /// The voters of each configuration in which those that are no witnesses form a quorum. That
+    /// quorum may have committed a write, or accepted an epoch, of which no witness knows.
+    pub(crate) fn unwitnessed_voters(
+        &self,
+        is_witness: impl Fn(ServerId) -> bool,
+    ) -> impl Iterator<Item = ServerId> {
+        let configs = [self.committed()].into_iter().chain(self.pending());
+        let quorums = configs.chain(self.binding_lists()).map(|config| &config.quorum);
+        let unwitnessed = quorums.filter(move |quorum| {
+            mutant!(EmptyVoterIsWitness, return false);
+            quorum.is_met(|voter| !is_witness(voter))
+        });
+
+        // A voter without weight has decided nothing.
+        unwitnessed.flat_map(|quorum| quorum.voters().filter(|voter| quorum.may_lead(*voter)))
     }
 
     /// True if the only voter with another list has a larger one and yields, and the others are a

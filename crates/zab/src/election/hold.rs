@@ -13,10 +13,11 @@ const ABSENT_SETTLE_FACTOR: i64 = 10;
 /// Whom an empty voter waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Hold {
-    /// A voter that has sent nothing. It may be down, so the wait is short.
+    /// A voter that has sent nothing, while no candidate needs witnesses. The absent voter may not
+    /// exist yet, so the wait is short.
     ForAbsent,
-    /// A voter that is loading its files, for as long as it is reachable.
-    ForLoader,
+    /// A voter that is loading its files, for as long as it is reachable, or a missing witness.
+    ForData,
 }
 
 impl Election {

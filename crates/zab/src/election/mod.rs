@@ -94,14 +94,12 @@ struct Found {
     defectors: Option<BTreeSet<ServerId>>,
     /// The epoch in the leader's latest vote. A repeated, older one may have decided the election.
     leader_epoch: Epoch,
-    /// The voters that had cast the winning vote when this server decided.
-    supporters: BTreeSet<ServerId>,
 }
 
 impl Found {
-    fn new(notification: Notification, supporters: BTreeSet<ServerId>) -> Found {
+    fn new(notification: Notification) -> Found {
         let leader_epoch = notification.vote.epoch;
-        Found { notification, defectors: Some(BTreeSet::new()), leader_epoch, supporters }
+        Found { notification, defectors: Some(BTreeSet::new()), leader_epoch }
     }
 }
 
@@ -224,7 +222,7 @@ impl Election {
         self.is_appointed = false;
         let notification =
             Notification { state: self.state_under(vote, ctx), vote, round: self.round };
-        self.stage = Stage::Found(Found::new(notification, BTreeSet::new()));
+        self.stage = Stage::Found(Found::new(notification));
     }
 
     /// Takes the leader that the evidence of all voters names. It needs no votes, so it is not
@@ -495,10 +493,10 @@ impl Election {
         Some(found.leader_epoch)
     }
 
-    /// The other voters that have voted for the elected leader. Its history is as new as theirs.
-    pub fn supporters(&self) -> impl Iterator<Item = ServerId> {
-        let found = if let Stage::Found(found) = &self.stage { Some(found) } else { None };
-        found.into_iter().flat_map(|found| found.supporters.iter().copied())
+    /// The last zxid with which the leader was elected.
+    pub fn elected_zxid(&self) -> Option<Zxid> {
+        let Stage::Found(found) = &self.stage else { return None };
+        Some(found.notification.vote.zxid)
     }
 
     /// Records that a server has connected as a learner, which overrides its earlier notifications.
@@ -659,7 +657,11 @@ impl Election {
     /// this server must not help to elect.
     fn ballot_toward(&self, chosen: Vote, search: &Search) -> Ballot {
         let own = self.ballot(search);
-        Ballot { abstains: own.abstains || search.is_holding || self.is_too_old(chosen), ..own }
+
+        // An empty voter has checked the witnesses for its own choice only.
+        let is_unchecked = self.least > EMPTY && chosen != search.vote;
+        let refuses = search.is_holding || is_unchecked || self.is_too_old(chosen);
+        Ballot { abstains: own.abstains || refuses, ..own }
     }
 
     /// Decides if a quorum agrees with this server's vote and no reachable voter could still bring
@@ -693,11 +695,10 @@ impl Election {
         let found = Notification { state: self.state_under(vote, ctx), vote, round };
 
         let agrees = |voter: &ServerId| search.tally.get(*voter).is_some_and(|it| it.vote == vote);
-        let others = ctx.config.voters().filter(|voter| *voter != self.me);
-        let (supporters, unaware): (BTreeSet<_>, _) = others.partition(agrees);
-        self.effects.extend(unaware.into_iter().map(|voter| Effect::Notify(voter, found)));
+        let unaware = ctx.config.voters().filter(|voter| *voter != self.me && !agrees(voter));
+        self.effects.extend(unaware.map(|voter| Effect::Notify(voter, found)));
 
-        self.stage = Stage::Found(Found::new(found, supporters));
+        self.stage = Stage::Found(Found::new(found));
         self.effects.push_back(Effect::Elected(vote));
     }
 }

@@ -21,6 +21,7 @@ pub use self::fork::Fork;
 pub(crate) use self::state::IdentityState;
 pub use self::text::IdentityError;
 use crate::evidence::Evidence;
+use crate::timing::LeaseSettings;
 
 /// The id of an ensemble. It is shown as 16 hex digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -101,6 +102,10 @@ pub struct IdentityReport {
     pub is_disputed: bool,
     /// True if the server can hold the ensemble's secret. Release 0.4.0 cannot.
     pub knows_secret: bool,
+    /// As in [`InitialState::is_exempt`](crate::InitialState::is_exempt).
+    pub is_exempt: bool,
+    /// Only from a learner, and not from release 0.4.0.
+    pub lease_settings: Option<LeaseSettings>,
 }
 
 impl IdentityReport {

@@ -4,12 +4,14 @@
 //! Only [`IdentityState::follow`] and [`IdentityState::forget`] replace a committed id, and only
 //! on a server without data.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
 use super::{EnsembleId, ForeignServer, Fork, Identity, IdentityReport, SecretUse, StoredIdentity};
+use crate::timing::LeaseSettings;
+use crate::vote::Notification;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct IdentityState {
@@ -25,9 +27,8 @@ pub(crate) struct IdentityState {
     /// The report in each reachable server's last notification. It is empty for a server that knows
     /// no ids.
     pub(crate) reports: BTreeMap<ServerId, Option<Arc<IdentityReport>>>,
-    /// The reachable servers that have voted for themselves with a history. A Java server shows its
-    /// data only so, and loses none without a restart.
-    pub(crate) candidates: BTreeSet<ServerId>,
+    /// The last notification of each reachable voter. A Java server shows its data only so.
+    pub(crate) notifications: BTreeMap<ServerId, Notification>,
     /// The last conflict with each server, and whether it was passed on for the log.
     pub(crate) conflicts: BTreeMap<ServerId, (ForeignServer, bool)>,
     /// True if this server's tree has no znode of a user.
@@ -37,6 +38,9 @@ pub(crate) struct IdentityState {
     /// As in [`IdentityReport::may_lack_writes`], while this server leads.
     pub(crate) may_lack_writes: bool,
     pub(crate) secret_use: SecretUse,
+    /// As in [`IdentityReport::is_exempt`].
+    pub(crate) is_exempt: bool,
+    pub(crate) lease_settings: Option<LeaseSettings>,
 }
 
 impl IdentityState {
@@ -45,6 +49,7 @@ impl IdentityState {
         stored: Option<StoredIdentity>,
         spare: EnsembleId,
         current: Epoch,
+        is_exempt: bool,
     ) -> IdentityState {
         let mut state = IdentityState {
             own: stored.map(|stored| stored.identity),
@@ -53,12 +58,14 @@ impl IdentityState {
             stored,
             durable: stored.map(|stored| stored.identity.id),
             reports: BTreeMap::new(),
-            candidates: BTreeSet::new(),
+            notifications: BTreeMap::new(),
             conflicts: BTreeMap::new(),
             is_blank: false,
             is_disputed: false,
             may_lack_writes: false,
             secret_use: SecretUse::Unknown,
+            is_exempt,
+            lease_settings: None,
         };
 
         // A clone stores each epoch that it accepts. Only Java joins one without doing so.
@@ -107,6 +114,7 @@ impl IdentityState {
             is_blank: last == Zxid::ZERO || self.is_blank && last != Zxid::NONE,
             is_disputed: self.is_disputed,
             knows_secret: self.secret_use != SecretUse::Unknown,
+            is_exempt: self.is_exempt,
             ..IdentityReport::default()
         }
     }

@@ -7,7 +7,8 @@
 //! ```
 //! A clone has an empty `joined` and `clone=true`. The file adds `epoch`, and `fork` if there has
 //! been one. A report adds `fork`, `data`, `blank`, `loading`, `shared`, `incomplete`, `disputed`,
-//! `secret` and `evidence.*`. Unknown keys are skipped, so that a later release can add some.
+//! `secret`, `exempt`, `lease.*` and `evidence.*`. Unknown keys are skipped, so that a later
+//! release can add some.
 //!
 //! In a stored file, `joined` can also be a list of servers, which counts as empty.
 
@@ -18,6 +19,7 @@ use base::{Epoch, Zxid};
 
 use super::{EnsembleId, Fork, Identity, IdentityReport, StoredIdentity};
 use crate::evidence::Evidence;
+use crate::timing::LeaseSettings;
 
 /// The key whose line is missing or invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,7 +136,13 @@ impl fmt::Display for IdentityReport {
         if self.knows_secret {
             writeln!(f, "secret=true")?;
         }
+        if self.is_exempt {
+            writeln!(f, "exempt=true")?;
+        }
 
+        if let Some(settings) = self.lease_settings {
+            write_lease_settings(f, settings)?;
+        }
         if let Some(shared) = self.shared {
             writeln!(f, "shared={}", shared.0)?;
         }
@@ -161,9 +169,26 @@ impl FromStr for IdentityReport {
             may_lack_writes: find(text, "incomplete") == Some("true"),
             is_disputed: find(text, "disputed") == Some("true"),
             knows_secret: find(text, "secret") == Some("true"),
+            is_exempt: find(text, "exempt") == Some("true"),
+            lease_settings: parse_lease_settings(text).ok(),
             shared: value(text, "shared").ok().map(Zxid),
         })
     }
+}
+
+fn write_lease_settings(f: &mut fmt::Formatter<'_>, settings: LeaseSettings) -> fmt::Result {
+    let LeaseSettings { tick_ms, sync_ms, session_ms_min, session_ms_max } = settings;
+    writeln!(f, "lease.tick={tick_ms}\nlease.sync={sync_ms}")?;
+    writeln!(f, "lease.sessionMin={session_ms_min}\nlease.sessionMax={session_ms_max}")
+}
+
+fn parse_lease_settings(text: &str) -> Result<LeaseSettings, IdentityError> {
+    Ok(LeaseSettings {
+        tick_ms: value(text, "lease.tick")?,
+        sync_ms: value(text, "lease.sync")?,
+        session_ms_min: value(text, "lease.sessionMin")?,
+        session_ms_max: value(text, "lease.sessionMax")?,
+    })
 }
 
 fn write_evidence(f: &mut fmt::Formatter<'_>, evidence: Evidence) -> fmt::Result {

@@ -143,6 +143,9 @@ impl Leader {
         if is_standalone_zxid(self.initial) {
             self.joined.insert(from);
         }
+        if ctx.config.is_voter(from) {
+            self.synced_voters.insert(from);
+        }
 
         // A learner that has no failover status at UPTODATE takes fast failover to be off.
         if self.is_leading() {

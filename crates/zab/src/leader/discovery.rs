@@ -273,6 +273,9 @@ impl Leader {
 
         let was_standalone = is_standalone_zxid(last) && !self.joined.contains(&learner);
         self.learners.record_position(learner, last, was_standalone, self.epoch);
+        if self.may_be_wiped(learner, last) {
+            self.learners.record_wiped(learner);
+        }
     }
 
     /// Counts a voter's ACKEPOCH, unless it shows that this server must not lead this epoch.
@@ -311,17 +314,15 @@ impl Leader {
         }
 
         self.epoch_acks.insert(voter);
-        if last > Zxid::ZERO {
-            self.intact_voters.insert(voter);
-        } else {
-            self.intact_voters.remove(&voter);
-        }
+        self.record_witness(voter, current, last);
         Ok(())
     }
 
     /// Ends discovery once a quorum has accepted the epoch. That shuts out earlier leaders.
     fn check_epoch_quorum<P: Clone>(&mut self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
-        if !has_epoch_quorum(true, |server| self.epoch_acks.contains(&server), ctx) {
+        if !has_epoch_quorum(true, |server| self.epoch_acks.contains(&server), ctx)
+            || self.find_awaited_voter(ctx.me, ctx.config, ctx.identity.as_ref()).is_some()
+        {
             return;
         }
         self.enter(Phase::SavingCurrentEpoch, ctx);

@@ -21,19 +21,18 @@ impl Leader {
     /// Founds the ensemble if no member of the epoch's quorum has ever had a leader.
     pub(super) fn found_ensemble<P>(&self, ctx: &mut Context<'_, P>) {
         if self.previous_epoch == Epoch::ZERO && self.initial.epoch() == Epoch::ZERO {
-            ctx.change_identity(IdentityState::propose);
+            ctx.change_identity(|state| {
+                state.propose();
+                // If this attempt fails, the others are still empty, and this server is not.
+                state.is_exempt = true;
+            });
         }
     }
 
     /// Records a fork if this leader may lack acknowledged writes, or is about to drop them for a
     /// restore.
-    ///
-    /// A quorum has accepted the epoch, and each of its ACKEPOCHs shows whether that voter has data.
-    /// So the intact voters are no quorum only if one is known to lack data. A voter of which nothing
-    /// is known does not make up for that, since it may have the only other copy of a write.
     pub(super) fn record_fork<P>(&self, ctx: &mut Context<'_, P>) {
-        let is_intact = |voter| self.intact_voters.contains(&voter);
-        let may_lack_writes = self.initial > Zxid::ZERO && !has_quorum(true, is_intact, ctx);
+        let may_lack_writes = self.initial > Zxid::ZERO && self.lacks_witnesses(ctx);
         let is_restore = ctx.restore.is_some_and(|restore| restore.zxid.epoch() == self.epoch);
 
         if is_restore || may_lack_writes {

@@ -2,7 +2,7 @@
 //! dispatch of packets and the timers.
 //!
 //! 1. [`discovery`]: a quorum accepts a new epoch, and then makes the leader's history durable,
-//!    which commits all of it.
+//!    which commits all of it. [`witnesses`] says when a quorum is not enough.
 //! 2. [`broadcast`]: a proposal is committed, in order, once a quorum has logged it.
 //! 3. [`confirm`]: ping rounds prove that the leader still leads.
 //! 4. [`reconfig`]: a committed change of the configuration is activated.
@@ -23,6 +23,7 @@ mod identity;
 mod learners;
 mod reconfig;
 mod succession;
+mod witnesses;
 
 use alloc::collections::BTreeSet;
 
@@ -67,9 +68,13 @@ pub(crate) struct Leader {
     ahead: AheadLearners,
     /// The other voters that have accepted the epoch. An entry stays even if the link is lost.
     epoch_acks: BTreeSet<ServerId>,
-    /// The other voters that are known to have intact data, and no newer history than this server:
-    /// from their votes in this election, or from ACKEPOCH.
-    intact_voters: BTreeSet<ServerId>,
+    /// Those of them that have joined an epoch and are intact, and so remember what they have
+    /// acknowledged.
+    witnesses: BTreeSet<ServerId>,
+    /// True if one of them is empty, and an operator lets it stand in for a witness.
+    has_exempt_voter: bool,
+    /// The voters that have acknowledged NEWLEADER, on any link.
+    synced_voters: BTreeSet<ServerId>,
     /// The servers known to share this leader's epoch-0 history, if it has one.
     joined: BTreeSet<ServerId>,
     /// This server's `currentEpoch` when it was elected.
@@ -112,19 +117,16 @@ fn with_leader<P, F: Fn(ServerId) -> bool>(
 }
 
 impl Leader {
-    pub(crate) fn new(
-        epochs: &EpochState,
-        initial: Zxid,
-        intact_voters: BTreeSet<ServerId>,
-        due_ms: i64,
-    ) -> Leader {
+    pub(crate) fn new(epochs: &EpochState, initial: Zxid, due_ms: i64) -> Leader {
         Leader {
             phase: Phase::AwaitingLearners,
             epoch: epochs.last_used(),
             learners: LearnerSet::default(),
             ahead: AheadLearners::default(),
             epoch_acks: BTreeSet::new(),
-            intact_voters,
+            witnesses: BTreeSet::new(),
+            has_exempt_voter: false,
+            synced_voters: BTreeSet::new(),
             joined: BTreeSet::new(),
             previous_epoch: epochs.current(),
             initial,

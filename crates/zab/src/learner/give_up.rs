@@ -9,14 +9,16 @@ use crate::history::History;
 use crate::overlap::Overlap;
 
 impl Learner {
-    /// True if the leader does not need this server to establish its epoch.
-    pub(super) fn may_reject_diff<P>(&self, ctx: &Context<'_, P>) -> bool {
+    /// Records that the leader's transactions continue the log after `start`. This server disputes
+    /// them only if the leader does not need it to establish its epoch.
+    pub(super) fn begin_diff<P>(&mut self, start: Zxid, ctx: &Context<'_, P>) {
         // Votes name an epoch, and transactions are committed in it, only once it is established.
         let epoch = self.link.epoch;
         let is_established =
             ctx.election.elected_epoch() == Some(epoch) || self.diff_upto > epoch.start_zxid();
 
-        is_established || !ctx.is_voter()
+        self.diff_start = Some(start);
+        self.may_dispute = is_established || !ctx.is_voter();
     }
 
     /// See [`Peer::rejectable_diff`](crate::Peer::rejectable_diff).
@@ -24,6 +26,10 @@ impl Learner {
         let has_old_epoch =
             matches!(self.phase, Phase::ReceivingDiff | Phase::PersistingHistory(_));
         self.diff_start.filter(|_| has_old_epoch)
+    }
+
+    pub(crate) fn may_dispute_diff(&self) -> bool {
+        self.may_dispute
     }
 
     /// Goes on with a DIFF that does not fit the tree.

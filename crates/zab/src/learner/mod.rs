@@ -121,8 +121,10 @@ pub(crate) struct Learner {
     in_flight_max: u32,
     /// The leader's report, while this server's data has another fork, another id or none.
     deferred_identity: Option<Arc<IdentityReport>>,
-    /// Where the log ended when a DIFF or TRUNC began, if this server may reject what follows.
+    /// Where the log ended when a DIFF or TRUNC began.
     diff_start: Option<Zxid>,
+    /// True if this server may reject what follows for not fitting its tree.
+    may_dispute: bool,
 }
 
 impl Learner {
@@ -134,11 +136,15 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) -> Learner {
         let is_observer = ctx.config.is_observer(ctx.me);
+        let report = |state: &IdentityState| IdentityReport {
+            lease_settings: state.lease_settings,
+            ..state.report(history.last())
+        };
         let info = LearnerInfo {
             is_observer,
             config_version: ctx.config.committed().version,
             supports_failover: ctx.timing.failover_ms.is_some(),
-            identity: ctx.identity.as_ref().map(|state| Arc::new(state.report(history.last()))),
+            identity: ctx.identity.as_ref().map(report).map(Arc::new),
             ..LearnerInfo::follower(ctx.epochs.last_used())
         };
         ctx.send(link.leader, Packet::LearnerInfo(info));
@@ -159,6 +165,7 @@ impl Learner {
             in_flight_max: ctx.timing.in_flight_max,
             deferred_identity: None,
             diff_start: None,
+            may_dispute: false,
         }
     }
 
@@ -348,7 +355,7 @@ impl Learner {
         // Missing transactions come with their own COMMIT.
         self.committed = commit_point.min(history.last());
         self.diff_upto = commit_point;
-        self.diff_start = self.may_reject_diff(ctx).then(|| history.last());
+        self.begin_diff(history.last(), ctx);
     }
 
     fn handle_snap<P: Clone>(
@@ -381,7 +388,7 @@ impl Learner {
 
         // The log now ends before `to` if that is the start of an epoch.
         self.committed = history.last();
-        self.diff_start = self.may_reject_diff(ctx).then(|| history.last());
+        self.begin_diff(history.last(), ctx);
         ctx.effects.push_back(Effect::Truncate(history.position(self.committed)));
         Ok(())
     }

@@ -16,6 +16,7 @@ use crate::contract::Effect;
 use crate::election::ElectionContext;
 use crate::identity::{EnsembleId, IdentityReport, SecretUse};
 use crate::packet::Packet;
+use crate::timing::LeaseSettings;
 use crate::vote::{Notification, State, Vote};
 
 impl<P: Clone> Peer<P> {
@@ -45,6 +46,13 @@ impl<P: Clone> Peer<P> {
     pub fn set_secret_use(&mut self, secret_use: SecretUse) {
         if let Some(state) = &mut self.identity {
             state.secret_use = secret_use;
+        }
+    }
+
+    /// Sets the settings that this server's leader and its learners must share for fast failover.
+    pub fn set_lease_settings(&mut self, settings: LeaseSettings) {
+        if let Some(state) = &mut self.identity {
+            state.lease_settings = Some(settings);
         }
     }
 
@@ -100,7 +108,7 @@ impl<P: Clone> Peer<P> {
     pub(super) fn forget_report(&mut self, server: ServerId) {
         if let Some(state) = &mut self.identity {
             state.reports.remove(&server);
-            state.candidates.remove(&server);
+            state.notifications.remove(&server);
             state.conflicts.remove(&server);
         }
     }

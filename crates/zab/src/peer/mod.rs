@@ -5,13 +5,15 @@
 //! the [`role`], [`disk`] handles completed disk operations, [`reconfig`] changes the membership,
 //! [`oracle`] lets one of two voters go on alone, and [`identity`] ignores other ensembles.
 //! [`pre_vote`], [`joining`] and [`stall`] act on the verdicts of the failure detector.
-//! [`data_loss`] finds a leader among empty and damaged voters.
+//! [`data_loss`] finds a leader among damaged voters, and [`empty_voter`] holds back the vote of
+//! an empty one.
 //!
 //! # Invariant
 //! The peer alone owns what outlives a role: the configuration, the epochs and the history.
 
 mod data_loss;
 mod disk;
+mod empty_voter;
 mod identity;
 mod joining;
 mod obstacle;
@@ -100,7 +102,13 @@ impl<P: Clone> Peer<P> {
         now_ms: i64,
     ) -> Peer<P> {
         let InitialState {
-            epochs, history, is_quarantined, identity, observer_master_seed, ..
+            epochs,
+            history,
+            is_exempt,
+            is_quarantined,
+            identity,
+            observer_master_seed,
+            ..
         } = initial;
         let logged = if history.is_lost() { Epoch::ZERO } else { history.last().epoch() };
         let epochs = EpochState::recover(epochs, logged);
@@ -124,8 +132,9 @@ impl<P: Clone> Peer<P> {
             authorized_until_ms: None,
             restore: None,
             detector: Detector::default(),
-            identity: identity
-                .map(|(stored, spare)| IdentityState::new(stored, spare, epochs.current())),
+            identity: identity.map(|(stored, spare)| {
+                IdentityState::new(stored, spare, epochs.current(), is_exempt)
+            }),
             evidence: initial.evidence,
             claimed_data: BTreeSet::new(),
             has_standalone_writes: initial.has_standalone_writes,
@@ -209,11 +218,24 @@ impl<P: Clone> Peer<P> {
     }
 
     /// Where the log ended before the current DIFF, for as long as the caller may answer that with
-    /// [`Input::DiffMismatch`].
+    /// [`Input::DiffUnverified`].
     #[must_use]
     pub fn rejectable_diff(&self) -> Option<Zxid> {
         let Role::Learning(learner) = &self.role else { return None };
         learner.rejectable_diff()
+    }
+
+    /// True if the caller may also answer a [rejectable](Peer::rejectable_diff) DIFF with
+    /// [`Input::DiffMismatch`].
+    #[must_use]
+    pub fn may_dispute_diff(&self) -> bool {
+        matches!(&self.role, Role::Learning(learner) if learner.may_dispute_diff())
+    }
+
+    /// Where the log of this server's leader ended when that was elected.
+    #[must_use]
+    pub fn elected_zxid(&self) -> Option<Zxid> {
+        self.election.elected_zxid()
     }
 
     /// True during an election, and during the backoff after it.
@@ -442,6 +464,9 @@ impl<P: Clone> Peer<P> {
             Input::SnapshotReceived(snapshot) => self.handle_snapshot_received(snapshot),
             Input::Shutdown => self.handle_shutdown(now_ms),
             Input::DiffMismatch(keep) => self.handle_diff_mismatch(now_ms, keep),
+            Input::DiffUnverified(keep) => {
+                self.reject_diff(now_ms, keep, LeaderLostReason::NeedsSnapshot)
+            }
             Input::Resync => self.handle_resync(now_ms),
             Input::OracleAnswered(until_ms) => self.authorized_until_ms = until_ms,
             Input::Restore(zxid) => self.handle_restore(now_ms, zxid),
@@ -487,6 +512,7 @@ impl<P: Clone> Peer<P> {
     fn announce_established(&mut self) {
         let Some(epoch) = self.role.epoch() else { return };
         let Some(result) = self.election.handle_established(epoch) else { return };
+        self.end_exemption();
 
         // Observers would otherwise learn this only at their next resend.
         if self.timing.failover_ms.is_some() && self.config.is_voter(self.me) {
@@ -534,9 +560,12 @@ impl<P: Clone> Peer<P> {
         self.record_report(now_ms, from, notification);
         if notification.state == State::Looking {
             self.record_looking_vote(from, notification.vote);
-            self.record_candidacy(from, notification.vote);
+        }
+        if self.doubts_follower(from, notification) {
+            return;
         }
 
+        self.record_notification(now_ms, from, notification);
         self.election.receive(from, notification, ElectionContext { now_ms, config: &self.config });
     }
 

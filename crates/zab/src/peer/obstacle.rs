@@ -7,6 +7,7 @@
 use base::{ServerId, Zxid};
 
 use super::Peer;
+use super::role::Role;
 use crate::evidence::Evidence;
 use crate::identity::may_follow;
 
@@ -32,6 +33,8 @@ pub enum Obstacle {
     AwaitsData(ServerId),
     /// The server is empty, and this voter is loading its files.
     AwaitsLoader(ServerId),
+    /// A voter is empty, so this one may have the only copy of acknowledged writes.
+    AwaitsWitness(ServerId),
     /// This voter has another list of members.
     OtherList(ServerId),
 }
@@ -62,15 +65,32 @@ impl<P: Clone> Peer<P> {
             Some(Obstacle::OtherEnsemble(self.find_intact_voter()))
         } else if self.history.is_lost() {
             Some(self.obstacle_without_database())
-        } else if let Some((voter, _)) = self.config.foreign_lists().next() {
-            Some(Obstacle::OtherList(voter))
+        } else {
+            self.obstacle_among_voters()
+        }
+    }
+
+    /// The obstacle of a server that has a vote.
+    fn obstacle_among_voters(&self) -> Option<Obstacle> {
+        let find = |is_cause: fn(&Self, ServerId) -> bool| {
+            self.config.voters().find(|voter| is_cause(self, *voter))
+        };
+        let witness = if let Role::Leading(leader) = &self.role {
+            leader.find_awaited_voter(self.me, &self.config, self.identity.as_ref())
+        } else {
+            self.find_awaited_witness()
+        };
+
+        // A damaged voter has remedies of its own.
+        let witness = witness.filter(|it| !self.is_damaged(*it)).map(Obstacle::AwaitsWitness);
+        if let Some((voter, _)) = self.config.foreign_lists().next() {
+            witness.or(Some(Obstacle::OtherList(voter)))
         } else if self.history.last() == Zxid::ZERO {
             let loader = self.find_loader().map(Obstacle::AwaitsLoader);
-            loader.or(self.find_voter_with_data().map(Obstacle::AwaitsData))
+            loader.or(witness).or(self.find_voter_with_data().map(Obstacle::AwaitsData))
         } else {
-            let other = self.config.voters().find(|voter| self.conflicts_with(*voter));
-            let damaged = self.config.voters().find(|voter| self.is_damaged(*voter));
-            other.map(Obstacle::OtherData).or(damaged.map(Obstacle::DamagedVoter))
+            let other = find(Self::conflicts_with).map(Obstacle::OtherData);
+            other.or(witness).or(find(Self::is_damaged).map(Obstacle::DamagedVoter))
         }
     }
 

@@ -209,17 +209,9 @@ impl<P: Clone> Peer<P> {
             return;
         }
 
-        // A voter that took no part in this election may have logged more since its last report.
-        let supporters = self.election.supporters();
-        let intact = supporters.filter(|voter| self.has_intact_data(*voter)).collect();
-        mutant!(
-            OldReportsCount,
-            let intact = self.config.voters().filter(|it| self.last_report(*it).is_some()).collect()
-        );
-
         let due_ms = now_ms + self.timing.init_ms;
         let initial = self.history.last();
-        self.role.change_to(Role::Leading(Leader::new(&self.epochs, initial, intact, due_ms)));
+        self.role.change_to(Role::Leading(Leader::new(&self.epochs, initial, due_ms)));
         for (server, info) in core::mem::take(&mut self.early_learners) {
             self.handle_packet(now_ms, server, Packet::LearnerInfo(info));
         }
@@ -341,13 +333,17 @@ impl<P: Clone> Peer<P> {
             (self.failures == 0).then_some(LeaderLostReason::Disconnected)
         };
 
+        if let Some(reason) = reason {
+            self.reject_diff(now_ms, keep, reason);
+        } else if let Role::Learning(learner) = &mut self.role {
+            learner.tolerate_diff();
+        }
+    }
+
+    /// Drops the DIFF after `keep`, and leaves its link.
+    pub(super) fn reject_diff(&mut self, now_ms: i64, keep: Zxid, reason: LeaderLostReason) {
         self.try_with_role(now_ms, |role, history, ctx| {
             let Role::Learning(learner) = role else { return Ok(()) };
-            let Some(reason) = reason else {
-                learner.tolerate_diff();
-                return Ok(());
-            };
-
             learner.reject_diff(keep, history, ctx);
             Err(ElectionCause::LeaderLost(reason))
         });

@@ -221,6 +221,36 @@ fn writes_crashes_and_losses_are_safe_at_every_step() {
     }
 }
 
+/// Servers 2 and 3 have committed a write, and 2 is then wiped. The others run Java, or do not.
+fn explore_wipe(knows_ids: bool) -> usize {
+    let mut cluster = Cluster::new(3, 0, TIMING);
+    cluster.set_disk(1, 1, &[(1, 1)]);
+    cluster.set_disk(3, 1, &[(1, 1), (1, 2)]);
+    cluster.committed = cluster.logged(ServerId(3));
+    for (id, server) in &mut cluster.servers {
+        server.knows_ids = knows_ids || *id == ServerId(2);
+    }
+
+    (1..=2).for_each(|id| cluster.act(Action::Start(ServerId(id))));
+    explore(cluster, Budget { timeouts: 2, losses: 1, reorderings: Some(1), ..Budget::NOTHING })
+}
+
+#[test]
+fn an_empty_voter_elects_no_stale_one_at_any_step() {
+    for knows_ids in [true, false] {
+        let states = explore_wipe(knows_ids);
+        assert!(states > sample_or(SAMPLE_STATES, 5_000), "{states}");
+    }
+}
+
+#[cfg(rookeeper_mutants)]
+#[test]
+#[should_panic = "commit"]
+fn an_empty_voter_that_counts_as_a_witness_is_found() {
+    base::plant(Some(base::Mutant::EmptyVoterIsWitness));
+    explore_wipe(true);
+}
+
 const SILENT: ElectionCause = ElectionCause::LeaderLost(LeaderLostReason::Silent);
 const STALLED: ElectionCause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
 

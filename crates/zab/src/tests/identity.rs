@@ -96,29 +96,27 @@ impl Run {
     }
 }
 
-/// Server 5 is gone and 2 is wiped. Server 1 runs Java, and accepts the epoch last.
+/// Server 3 is down, and the wiped server 2 runs Java, which votes for the stale one at once.
 #[test]
-fn the_vote_of_a_java_voter_counts_as_intact_only_if_it_has_shown_data() {
-    for is_java_wiped in [false, true] {
-        let cluster = Cluster::new(5, 0, TIMING);
-        let mut run = Run { cluster, voters: 5, prng: base::Prng::new(0) };
-        run.start_as(&[1], false);
-        run.start_as(&[2, 3, 4, 5], true);
-        run.commit(2);
+fn a_leader_awaits_every_voter_beside_an_empty_one_that_runs_java() {
+    in_any_order(|run| {
+        run.start_as(&[1, 2, 3], true);
+        run.commit(1);
+        run.await_common_id();
+        run.crash(ServerId(1));
+        run.commit(1);
 
-        (1..=5).for_each(|id| run.crash(ServerId(id)));
+        run.crash(ServerId(3));
         run.set_volume(2, (0, &[]), None);
-        if is_java_wiped {
-            run.set_volume(1, (0, &[]), None);
-        }
-        run.start(&[4, 3, 2, 1]);
-        run.cluster.act(Action::Notify(ServerId(1), ServerId(4)));
+        run.start_as(&[2], false);
+        run.start(&[1]);
+        run.pass_ms(3 * TIMING.init_ms);
+        assert!(!run.serves(1), "the stale member serves");
 
-        let is_from_java = |action: &Action| matches!(action, Action::Deliver(ServerId(1), _));
-        run.run_holding_back(is_from_java, |run| run.serves(4));
-        let leader = run.cluster.servers[&ServerId(4)].peer.as_ref().unwrap();
-        assert_eq!(leader.may_lack_writes(), is_java_wiped);
-    }
+        run.start(&[3]);
+        run.commit(1);
+        run.assert_converged();
+    });
 }
 
 #[test]

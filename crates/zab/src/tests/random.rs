@@ -2,9 +2,9 @@
 
 use std::vec::Vec;
 
-use base::{Prng, ServerId, sample_or};
+use base::{Epoch, Prng, ServerId, sample_or};
 
-use super::cluster::{Action, Cluster};
+use super::cluster::{Action, Cluster, Server};
 use super::failover::FAST;
 use super::gray_faults::GrayFault;
 use crate::{ElectionCause, ElectionTimeouts, Input, LeaderLostReason, StepDownReason, Timing};
@@ -71,12 +71,13 @@ impl Run {
         }
     }
 
-    /// True if any one server can lose its log without the loss of a committed transaction.
+    /// True if any one server can lose its log, and the others are witnesses of every commit.
     fn can_lose_a_log(&self) -> bool {
+        let is_witness = |server: &Server| !server.is_lost && server.epochs.current > Epoch::ZERO;
         self.voters > 2
             && !self.cluster.has_oracle
             && self.cluster.changes.is_empty()
-            && self.cluster.servers.values().all(|server| !server.is_lost)
+            && self.cluster.servers.values().all(|server| is_witness(server))
     }
 
     pub(super) fn run_with_faults(&mut self, steps: usize, damages: bool) {

@@ -54,6 +54,11 @@ impl ProtocolChecker {
         }
     }
 
+    /// Records that a server has lost its epoch files.
+    pub(crate) fn forget_epochs(&mut self, server: usize) {
+        self.accepted_epoch.remove(&server);
+    }
+
     /// Checks an epoch saved by a voter whose log is durable up to `durable`.
     pub(crate) fn on_epoch_saved(
         &mut self,

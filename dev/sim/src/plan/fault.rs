@@ -165,6 +165,9 @@ pub enum Fault {
         /// The duration, in microseconds.
         for_us: u64,
     },
+    /// The server is killed, and gets an empty disk. That happens only if every voter has served
+    /// since its own last wipe.
+    Wipe,
     /// All hosts lose power at once.
     Blackout,
     /// A fault is injected at a chosen step of the next learner synchronization.
@@ -370,6 +373,7 @@ impl fmt::Display for Fault {
             Fault::Stop => write!(f, "the server shuts down gracefully"),
             Fault::AtReconfig(trigger) => trigger.fmt(f),
             Fault::Operator(action) => action.fmt(f),
+            Fault::Wipe => write!(f, "the disk is replaced by an empty one"),
             Fault::Blackout => write!(f, "power is cut on all hosts"),
             Fault::DiskStall { for_us } => write!(f, "the disk stalls for {for_us} us"),
             Fault::ServerPause { for_us } => write!(f, "the server pauses for {for_us} us"),

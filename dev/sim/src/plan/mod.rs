@@ -8,6 +8,7 @@ pub(crate) mod gray;
 pub(crate) mod membership;
 pub(crate) mod operations;
 pub(crate) mod waits;
+mod wipes;
 
 use std::mem::{Discriminant, discriminant};
 
@@ -243,6 +244,7 @@ impl Plan {
             Plan::for_growth,
             Plan::for_operations,
             Plan::for_restore,
+            Plan::for_wipes,
             Plan::for_online_restore,
             Plan::for_local_sessions,
             Plan::for_read_only_mode,

@@ -169,6 +169,7 @@ impl Shell for SimShell {
             | Effect::MembershipChanged(_)
             | Effect::ForeignServer(_)
             | Effect::DiffRejected(_)
+            | Effect::DiffUnverified(_)
             | Effect::RestoreEnded(_)
             | Effect::AwaitingQuorum { .. } => self.effects.push_back(HostEffect::Core(effect)),
             Effect::DropTree(_) => {}
@@ -252,8 +253,9 @@ impl DiskHost for SimShell {
         self.inbox.put([Message::Core(Input::Disk(event))]);
     }
 
-    fn save_membership(&mut self, membership: &Membership) {
+    fn save_membership(&mut self, membership: &Membership) -> Result<(), storage::Error> {
         self.saved_membership = Some(membership.clone());
+        Ok(())
     }
 
     fn spawn_snapshot(&mut self, snapshot: LiveSnapshot) {

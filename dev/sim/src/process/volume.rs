@@ -103,5 +103,6 @@ pub fn restore(source: &FakeDisk) -> Result<FakeDisk, Error> {
     directory.save_ensemble_file(ensemble.as_deref())?;
     let source = &mut FrozenTree::new(&mut tree);
     directory.write_snapshot(source, SnapshotOptions::default(), &mut Unthrottled)?;
+    directory.create_initialize_marker()?;
     Ok(disk)
 }

@@ -91,7 +91,7 @@ const DIRECTED_MUTANTS: &[Mutant] = &[
     Mutant::LagClosesConnections,
     Mutant::DiffUnchecked,
     Mutant::ForkIgnored,
-    Mutant::OldReportsCount,
+    Mutant::EmptyVoterGetsDiff,
     Mutant::UnknownEpochIsLost,
     // The recipes also read the clock, which hides it from programs that hold a lock only briefly.
     Mutant::LossOverlooked,
@@ -129,6 +129,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
     let plan = match CLIENT_MUTANTS.iter().find(|(candidate, _)| *candidate == mutant) {
         Some((_, recipe)) => Plan::for_recipe(seed, *recipe),
         None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
+        None if mutant == Mutant::EmptyVoterIsWitness => Plan::for_wipes(seed),
         None if mutant == Mutant::ForeignListIgnored => Plan::for_growth(seed),
         None if RECONFIG_MUTANTS.contains(&mutant) => Plan::for_reconfig(seed),
         None if WAIT_MUTANTS.contains(&mutant) => Plan::for_waits(seed),

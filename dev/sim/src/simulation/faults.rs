@@ -3,7 +3,7 @@
 use base::Prng;
 use node::PeerInput;
 use node::zab::Input as ZabInput;
-use storage::Fault as DiskFault;
+use storage::{FakeDisk, Fault as DiskFault};
 
 use super::host::Host;
 use super::{Event, Simulation, Step};
@@ -158,8 +158,28 @@ impl Simulation {
             }
             Fault::Stop => self.request_shutdown(server),
             Fault::Operator(action) => self.operate(server, action),
+            Fault::Wipe => self.wipe(server),
             Fault::Blackout => (0..self.hosts.len()).for_each(|server| self.cut_power(server)),
             other => unreachable!("{other} targets a single server"),
+        }
+    }
+
+    /// The checkers go on as after any other fault, so no acknowledged write may be lost.
+    fn wipe(&mut self, server: usize) {
+        let mut hosts = self.hosts.iter().enumerate();
+        if !hosts.all(|(it, host)| host.files.has_served || host.is_observer(it)) {
+            return;
+        }
+
+        self.inject(server, Fault::Kill);
+        self.trace.line(self.now_us, || format!("server {server} gets an empty disk"));
+        self.hosts[server].disk = FakeDisk::new();
+        self.hosts[server].files.has_served = false;
+        self.checker.protocol.forget_epochs(server);
+
+        // An early return meets the elections and the packets from before the wipe.
+        if self.prng.one_in(2) {
+            self.queue.schedule(self.now_us + self.prng.below(200_000), Event::Start(server));
         }
     }
 

@@ -25,6 +25,8 @@ pub(super) struct FileState {
     pub(super) recovered: Zxid,
     /// When the server began to serve in its current role.
     pub(super) serving_since_us: Option<u64>,
+    /// True once the server has served with these files.
+    pub(super) has_served: bool,
     /// True if a disk call may have failed, which excuses a missing snapshot.
     pub(super) has_disk_fault: bool,
     /// True from the start on a short copy until the leader's snapshot has replaced it.

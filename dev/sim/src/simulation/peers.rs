@@ -381,6 +381,7 @@ impl Simulation {
         // The leader may have truncated what the server had recovered.
         files.recovered = files.recovered.min(last);
         (files.serving_since_us, files.is_short) = (Some(self.now_us), false);
+        files.has_served = true;
         self.check_restored_tree(server);
         self.check_served_tree(server, epoch);
         self.hosts[server].is_excluded = false;

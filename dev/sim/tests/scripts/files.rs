@@ -22,9 +22,20 @@ pub struct Files {
 }
 
 impl Files {
-    pub const COMMANDS: [&str; 12] = [
-        "id", "wipe", "copy", "remove", "empty", "cleanup", "restore", "recover", "remember",
-        "changes", "files", "tree",
+    pub const COMMANDS: [&str; 13] = [
+        "id",
+        "wipe",
+        "initialize",
+        "copy",
+        "remove",
+        "empty",
+        "cleanup",
+        "restore",
+        "recover",
+        "remember",
+        "changes",
+        "files",
+        "tree",
     ];
 
     /// Runs one of [`Files::COMMANDS`], and returns its output.
@@ -50,6 +61,9 @@ impl Files {
         let disk = cluster.disk(host).clone();
         match (command, words) {
             ("wipe", []) => cluster.replace_disk(host, FakeDisk::new()),
+            ("initialize", []) => {
+                open_directory(&disk).unwrap().create_initialize_marker().unwrap()
+            }
             ("remove", [pattern]) => {
                 let paths = matching(&disk, pattern);
                 assert!(!paths.is_empty(), "no file matches {pattern}");
@@ -193,7 +207,7 @@ fn show_replaced(disk: &FakeDisk) -> String {
 /// The paths that the transactions in `truncated.*` begin with.
 fn show_truncated(disk: &FakeDisk) -> String {
     let mut paths = Vec::new();
-    for file in matching(disk, "truncated.*") {
+    for file in matching(disk, "truncated.*,replaced.truncated.*") {
         let mut reader = LogReader::open(disk, &file).unwrap();
         while let LogStep::Entry(entry) = reader.step().unwrap() {
             let path = LogEntry::leading_path(entry.payload);

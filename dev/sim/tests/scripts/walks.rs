@@ -74,11 +74,11 @@ impl Walk {
                 self.run(&format!("start {down}; tick 1000; crash {one}"));
                 self.down = one;
             }
-            // The stale member and an empty one elect a leader.
+            // An operator lets the stale member and an empty one elect a leader.
             6 => {
                 self.run(&format!("crash {one},{other}"));
                 self.forget_last_copies(one);
-                self.run(&format!("wipe {one}; start {down},{one}; tick 2000"));
+                self.run(&format!("wipe {one}; initialize {one}; start {down},{one}; tick 2000"));
                 self.down = other;
             }
             _ => self.hang_leader_and_wipe(),
@@ -102,7 +102,8 @@ impl Walk {
 
         self.run(&format!("pause {leader}; crash {wiped}"));
         self.forget_last_copies(wiped);
-        self.run(&format!("wipe {wiped}; start {wiped}; tick 9000; crash {leader}; heal"));
+        self.run(&format!("wipe {wiped}; initialize {wiped}; start {wiped}"));
+        self.run(&format!("tick 9000; crash {leader}; heal"));
     }
 
     fn write(&mut self) {

@@ -24,6 +24,12 @@ impl Members {
         Members(lines)
     }
 
+    /// The server lines.
+    #[must_use]
+    pub fn to_lines(&self) -> String {
+        self.0.join("\n")
+    }
+
     /// True if no member is listed.
     pub fn is_standalone(&self) -> bool {
         self.0.is_empty()

@@ -2,7 +2,8 @@
 //!
 //! A snapshot leaves a hole in a Java server's log. If the hole ends with an epoch, the zxids do
 //! not show it, and that server later sends a DIFF across it. Only the digests reveal the missing
-//! writes.
+//! writes. So a DIFF from Java continues into another epoch only with a digest that matches, or
+//! from the transaction with which its leader was elected.
 //!
 //! # Invariant
 //! A transaction is checked before it is committed, and before it is logged unless the tree is
@@ -19,10 +20,12 @@ use super::QuorumMember;
 use super::tree_stage::TreeStage;
 use crate::replication::{Effect, Entry, Role};
 
-/// The first transaction that does not fit the tree.
-struct Mismatch {
+/// The first transaction that does not pass the check.
+struct Suspect {
     zxid: Zxid,
     previous: Zxid,
+    /// False if its digest proves nothing.
+    is_mismatch: bool,
 }
 
 /// The state of the check of one DIFF.
@@ -46,9 +49,17 @@ impl DiffCheck {
 }
 
 impl QuorumMember {
+    fn is_from_java(&self) -> bool {
+        self.leader_capabilities == Capabilities::NONE
+    }
+
+    fn may_dispute_diff(&self) -> bool {
+        self.peer.may_dispute_diff() && self.digests.may_reject_diff()
+    }
+
     /// Where the log ended before the current DIFF, if that is to be checked.
     fn checked_diff(&self) -> Option<Zxid> {
-        self.peer.rejectable_diff().filter(|_| self.digests.may_reject_diff())
+        self.peer.rejectable_diff().filter(|_| self.is_from_java() || self.may_dispute_diff())
     }
 
     /// True while the check of the current DIFF waits for the tree.
@@ -65,28 +76,37 @@ impl QuorumMember {
         now: Now,
         next: Option<(Zxid, &Entry)>,
     ) -> bool {
-        let Some(mismatch) = self.find_mismatch(current, next) else { return true };
+        let Some(suspect) = self.find_suspect(current, next) else { return true };
 
         let has_matched = self.diff_check.take().is_some_and(|check| check.has_matched);
-        if let Some(leader) = self.peer.syncs_with() {
-            self.digests.record_diff_mismatch(leader, mismatch.previous, has_matched);
+        if !suspect.is_mismatch {
+            self.digests.handle_diff_unverified();
+            self.handle_zab_input(role, now, Input::DiffUnverified(suspect.previous));
+            self.push_effect(Effect::DiffUnverified(suspect.zxid));
+            return false;
         }
-        self.handle_zab_input(role, now, Input::DiffMismatch(mismatch.previous));
+
+        if let Some(leader) = self.peer.syncs_with() {
+            self.digests.record_diff_mismatch(leader, suspect.previous, has_matched);
+        }
+        self.handle_zab_input(role, now, Input::DiffMismatch(suspect.previous));
 
         let continues = self.peer.syncs_with().is_some();
         if !continues && !self.peer.is_looking() {
             self.digests.handle_diff_rejected();
-            self.push_effect(Effect::DiffRejected(mismatch.zxid));
+            self.push_effect(Effect::DiffRejected(suspect.zxid));
         }
         continues
     }
 
-    fn find_mismatch(
+    fn find_suspect(
         &mut self,
         current: Option<&Tree>,
         next: Option<(Zxid, &Entry)>,
-    ) -> Option<Mismatch> {
+    ) -> Option<Suspect> {
         let start = self.checked_diff()?;
+        let is_from_java = self.is_from_java();
+        let may_dispute = self.may_dispute_diff();
         let tree = if let TreeStage::Reloaded { tree } = &self.tree_stage {
             tree
         } else {
@@ -98,9 +118,6 @@ impl QuorumMember {
             return None;
         }
         let check = self.diff_check.get_or_insert_with(|| Box::new(DiffCheck::new(tree)));
-        if tree.options().digest_disabled {
-            return None;
-        }
 
         let history = self.peer.history();
         let logged = history.after(check.forecast.last_zxid()).map(|(zxid, entry)| (*zxid, entry));
@@ -111,17 +128,25 @@ impl QuorumMember {
             let previous = check.forecast.last_zxid();
             check.forecast.add(tree, &entry);
 
-            let Some(expected) = entry.digest else { continue };
-            let matches = expected.tree_digest.cast_unsigned() == check.forecast.digest();
-            let is_comparable = check.forecast.is_portable()
-                || check.is_charset_confirmed
-                || self.leader_capabilities != Capabilities::NONE;
-            if !matches && is_comparable && zxid > start {
-                return Some(Mismatch { zxid, previous: previous.max(start) });
+            let expected = entry.digest.filter(|_| !tree.options().digest_disabled);
+            let matches =
+                expected.map(|it| it.tree_digest.cast_unsigned() == check.forecast.digest());
+            let is_comparable =
+                check.forecast.is_portable() || check.is_charset_confirmed || !is_from_java;
+            let is_mismatch = matches == Some(false) && is_comparable && may_dispute;
+
+            let may_follow_hole = is_from_java
+                && matches != Some(true)
+                && zxid.epoch() > previous.epoch()
+                && self.peer.elected_zxid() != Some(previous);
+            if zxid > start && (is_mismatch || may_follow_hole) {
+                return Some(Suspect { zxid, previous: previous.max(start), is_mismatch });
             }
 
-            check.is_charset_confirmed = matches && !check.forecast.is_portable();
-            check.has_matched |= matches && zxid > start;
+            if let Some(matches) = matches {
+                check.is_charset_confirmed = matches && !check.forecast.is_portable();
+                check.has_matched |= matches && zxid > start;
+            }
         }
         None
     }

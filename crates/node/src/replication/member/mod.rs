@@ -104,6 +104,8 @@ pub(crate) struct QuorumMember {
     secret: SharedSecret,
     /// The tree that the next FOLLOWERINFO or OBSERVERINFO reports.
     reported_tree: Option<TreeDigest>,
+    /// True if the log has the digest of that tree.
+    is_tree_logged: bool,
     /// The tree from the files or from the last snapshot, if that ends at the start of an epoch.
     first_tree: Option<TreeDigest>,
     /// `None` until the check of the current DIFF has begun.
@@ -152,6 +154,7 @@ impl QuorumMember {
             history: state.history,
             evidence: state.evidence,
             has_standalone_writes: state.has_standalone_writes,
+            is_exempt: state.is_exempt,
             is_quarantined: state.is_quarantined,
             identity: Some((state.identity, state.spare_id)),
             observer_master_seed: settings.observer_master_seed,
@@ -167,6 +170,7 @@ impl QuorumMember {
             digests: DigestMonitor::default(),
             secret: SharedSecret::default(),
             reported_tree: None,
+            is_tree_logged: false,
             first_tree: None,
             diff_check: None,
             tree_stage: TreeStage::Loaded,
@@ -626,6 +630,7 @@ mod tests {
             epochs: Epochs::default(),
             evidence: None,
             has_standalone_writes: false,
+            is_exempt: false,
             is_quarantined: false,
             identity: None,
             spare_id: zab::EnsembleId(1),

@@ -9,7 +9,7 @@ use zab::{Input, LearnerInfo, Packet, TreeCheck};
 
 use super::QuorumMember;
 use crate::replication::digests::Electorate;
-use crate::replication::divergence::{check_tree, reported_digest};
+use crate::replication::divergence::{check_tree, is_tree_logged, reported_digest};
 use crate::replication::{DigestReport, Effect, PeerMessage, Role, lists_secure_port};
 
 impl QuorumMember {
@@ -26,6 +26,7 @@ impl QuorumMember {
             let is_in_doubt = !self.digests.has_matched() || self.peer.has_other_id_than(leader);
             self.reported_tree =
                 reported_digest(tree).filter(|it| is_in_doubt || it.zxid.counter() > 0);
+            self.is_tree_logged = is_tree_logged(tree, self.peer.history());
         }
         self.update_blank(tree);
 

@@ -230,6 +230,14 @@ impl QuorumMember {
     fn replaced_overlap(&self) -> Overlap {
         mutant!(DivergedFilesRemoved, return Overlap::Contained);
 
+        // A sound tree that a quorum contradicts shows that its epoch was used twice.
+        if let Some(tree) = self.reported_tree.filter(|_| self.is_tree_logged)
+            && self.digests.has_diverged()
+            && self.peer.replaced_overlap() == Overlap::Unknown
+        {
+            return Overlap::LostAfter(tree.zxid.epoch().start_zxid());
+        }
+
         // ZAB compares zxids, which prove nothing about such a tree.
         let may_differ = self.digests.is_resyncing() || self.may_be_restored();
         match self.peer.replaced_overlap() {

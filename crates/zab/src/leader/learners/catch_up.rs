@@ -87,8 +87,9 @@ impl LearnerProgress {
         ctx: &mut Context<'_, P>,
     ) -> Option<Zxid> {
         let last = self.last?;
+        let needs_snapshot = self.may_differ() || self.is_wiped && commit_point > Zxid::ZERO;
         let mode =
-            if self.may_differ() { SyncMode::Snap } else { history.sync_mode(last, commit_point) };
+            if needs_snapshot { SyncMode::Snap } else { history.sync_mode(last, commit_point) };
         mutant!(
             DiffInsteadOfTrunc,
             let mode = if let SyncMode::Trunc(to) = mode { SyncMode::Diff(to) } else { mode }

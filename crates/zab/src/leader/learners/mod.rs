@@ -27,6 +27,7 @@ use crate::identity::{Identity, IdentityReport};
 use crate::packet::{
     FailoverStatus, KEEPALIVE, LearnerInfo, Packet, PingSeq, TreeCheck, TreeDigest,
 };
+use crate::timing::LeaseSettings;
 
 /// The connected learners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -62,6 +63,8 @@ pub struct LearnerStatus {
     pub has_history: bool,
     /// See [`IdentityReport::knows_secret`].
     pub knows_secret: bool,
+    /// Its settings, if they differ from this server's.
+    pub other_lease_settings: Option<LeaseSettings>,
 }
 
 /// When and how a learner is sent each transaction.
@@ -111,6 +114,10 @@ pub(crate) struct LearnerProgress {
     lag: LagWatch,
     last_seen_ms: i64,
     supports_failover: bool,
+    /// As in [`LearnerStatus`].
+    other_lease_settings: Option<LeaseSettings>,
+    /// True if the learner is empty, and must not get the history in parts.
+    is_wiped: bool,
     /// The failover status that the learner has been sent.
     failover: FailoverStatus,
 }
@@ -250,6 +257,11 @@ impl LearnerSet {
             TreeCheck::Differs | TreeCheck::Suspect => true,
         };
 
+        // The leader protects a lease for as long as its own settings say, not the learner's.
+        let own_settings = ctx.identity.as_ref().and_then(|state| state.lease_settings);
+        let settings = info.identity.as_ref().and_then(|report| report.lease_settings);
+        let other_lease_settings = settings.filter(|_| settings != own_settings);
+
         let learner = LearnerProgress {
             accepted: info.accepted,
             feed,
@@ -257,7 +269,8 @@ impl LearnerSet {
             tree: info.tree,
             has_matching_tree: info.check == TreeCheck::Matches,
             last_seen_ms: ctx.now_ms,
-            supports_failover: info.supports_failover,
+            supports_failover: info.supports_failover && other_lease_settings.is_none(),
+            other_lease_settings,
             ..Default::default()
         };
         self.learners.insert(server, learner);
@@ -292,6 +305,7 @@ impl LearnerSet {
             has_matching_tree: learner.has_matching_tree,
             has_history: learner.sent_upto.is_some(),
             knows_secret: self.report(server).is_some_and(|report| report.knows_secret),
+            other_lease_settings: learner.other_lease_settings,
         })
     }
 
@@ -427,6 +441,13 @@ impl LearnerSet {
         learner.last = Some(last);
         learner.has_other_history |=
             was_standalone || is_from_before_id && !learner.has_matching_tree;
+    }
+
+    /// Has a learner get a snapshot in place of a DIFF with commits.
+    pub(crate) fn record_wiped(&mut self, server: ServerId) {
+        if let Some(learner) = self.learners.get_mut(&server) {
+            learner.is_wiped = true;
+        }
     }
 
     /// Records an ACK. The start zxid of `epoch` acknowledges NEWLEADER.

@@ -66,7 +66,7 @@ pub(super) struct Server {
     /// False if the server starts as one that knows no ensemble ids, like a Java server.
     pub(super) knows_ids: bool,
     staged: Log,
-    epochs: Epochs,
+    pub(super) epochs: Epochs,
     pub(super) peer: Option<Peer<u32>>,
     disk_ops: VecDeque<DiskOp>,
     /// The log, including entries that are not durable yet.
@@ -320,6 +320,7 @@ impl Cluster {
             history,
             evidence: None,
             has_standalone_writes: false,
+            is_exempt: false,
             is_quarantined: server.is_quarantined,
             identity: server.knows_ids.then(|| (server.identity, EnsembleId(self.starts))),
             observer_master_seed: self.observer_masters.map(|seed| seed + id.0.cast_unsigned()),
