@@ -85,7 +85,8 @@ fn members_that_do_not_vote_as_listed_are_named() {
         false => line.clone(),
     };
     check(follower, &|it| edit(it, &observes), "it observes, but");
-    check(4, &|it| edit(it, &|line| line.replace("server.", "#")), "it runs standalone");
+    let elsewhere = |it: Settings| Settings { data_dir: it.folder.join("alone"), ..it };
+    check(4, &|it| edit(elsewhere(it), &|line| line.replace("server.", "#")), "it runs standalone");
 }
 
 #[test]
@@ -98,6 +99,7 @@ fn two_leaders_have_diverged() {
     ensemble.kill(&[3]).unwrap();
     ensemble.wait_for_write(1).unwrap();
     fs::remove_dir_all(ensemble[3].files()).unwrap();
+    fs::remove_file(ensemble[3].data_dir().join("rookeeper.members")).unwrap();
     ensemble[3].respawn_with(alone).unwrap();
     ensemble.wait_for_mode(3, "leader").unwrap();
     let status = format!("rookeeper status --timeout 30 --server {}", ensemble.connect_string());
