@@ -194,7 +194,11 @@ impl<P: Clone> Peer<P> {
 
         let is_looking = notification.state == State::Looking;
         if is_foreign_sender {
-            let has_leader = !is_looking && self.role.epoch().is_none();
+            // A wiped server can be elected by a vote for its former history. It never serves.
+            let has_lost_history =
+                notification.vote.zxid > Zxid::ZERO && report.is_some_and(|it| !it.has_data);
+            let is_doomed = notification.state == State::Leading && has_lost_history;
+            let has_leader = !is_looking && !is_doomed && self.role.epoch().is_none();
             self.with_role(now_ms, |_, _, ctx| ctx.report_foreign(from, report, has_leader));
         }
         if is_looking {

@@ -120,6 +120,25 @@ fn a_leader_awaits_every_voter_beside_an_empty_one_that_runs_java() {
 }
 
 #[test]
+fn a_wiped_server_that_an_old_vote_has_elected_excludes_nobody() {
+    let (me, other) = (ServerId(1), ServerId(2));
+    for has_data in [false, true] {
+        let mut cluster = Cluster::new(2, 0, TIMING);
+        cluster.set_disk(1, OLDER.0, OLDER.1);
+        let server = cluster.servers.get_mut(&me).unwrap();
+        (server.identity, server.knows_ids) = (stored(true), true);
+        cluster.act(Action::Start(me));
+
+        let report = IdentityReport { has_data, is_blank: true, ..IdentityReport::default() };
+        let vote = Vote { epoch: Epoch(1), zxid: Zxid(1 << 32 | 2), leader: other };
+        let notification = Notification { state: State::Leading, vote, round: 1 };
+        cluster.handle(me, Input::Identified(other, Some(Arc::new(report))));
+        cluster.handle(me, Input::Notified(other, notification));
+        assert_eq!(cluster.servers[&me].peer.as_ref().unwrap().is_excluded(), has_data);
+    }
+}
+
+#[test]
 fn a_new_ensemble_has_an_id_and_an_empty_member_adopts_it() {
     in_any_order(|run| {
         run.start_as(&[1, 2], true);

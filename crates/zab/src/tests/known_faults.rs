@@ -270,7 +270,10 @@ fn fault_09_4643_a_crash_during_sync_does_not_advance_the_epoch() {
     for crash_after in 0..40 {
         for seed in 0..4 {
             let mut run = Run::of_three(seed, TIMING);
-            run.start(&[1, 2]);
+            // An empty server would get a snapshot, and no DIFF.
+            run.start(&[1, 2, 3]);
+            run.commit(1);
+            run.crash(ServerId(3));
             run.commit(3);
             run.crash_all();
             run.start(&[2, 3]);
