@@ -106,10 +106,9 @@ fn the_files_give_each_existing_child_once() -> Result<()> {
         ensure!(run("") == run("--config zoo.cfg"), "{command}");
     }
 
-    // Only a command that reads the files can miss a snapshot. The server would replace its own.
-    here.stdout("mkdir -p logs/version-2; cp data/version-2/log.* logs/version-2");
-    here.stdout("sed \"s|^dataDir=.*|dataDir=$PWD/logs|\" zoo.cfg > logs.cfg");
-    here.expect("rookeeper du /t --config logs.cfg", 1, "children of /t from the files");
+    // Only a command that reads the files needs a snapshot. The server would replace a deleted one.
+    here.stdout("shred --exact -n 1 data/version-2/snapshot.*");
+    here.expect("rookeeper du /t --config zoo.cfg", 1, "children of /t from the files");
     Ok(())
 }
 
