@@ -66,8 +66,8 @@ fn check_autocreate(config: &ServerConfig, data: &DryRun) -> Option<Finding> {
     let has_joined = data.epochs.current.is_some_and(|epoch| epoch > 0);
     let applies = config.snapshots.db_autocreate && has_joined && has_quorum_without_me(ensemble);
 
-    let problem = "after a lost disk this member would look new, and its vote could elect a leader \
-                   that lacks acknowledged writes";
+    let problem = "after a lost disk this member would look new, and with other such members it \
+                   could found an empty ensemble";
     let remedy = "add db.autocreate=false to zoo.cfg on every member";
     applies.then(|| Finding::new(Kind::Autocreate, problem, remedy))
 }
