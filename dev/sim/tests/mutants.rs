@@ -98,7 +98,6 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::ActivationOvertakesSave, 3),
     (Mutant::OlderConfigAdopted, 1),
     (Mutant::ReconfigIgnoresVersion, 1),
-    (Mutant::ForeignListIgnored, 18),
     (Mutant::ForeignIdAdmitted, 4),
     (Mutant::IdBindsEarly, 1),
     (Mutant::CloneReplacesMember, 1),

@@ -49,6 +49,7 @@ const SCENARIOS: &[(&str, Location, &str)] = &[
     ("ForkIgnored", Script, "no_acknowledged_write_vanishes"),
     ("EmptyVoterGetsDiff", Script, "an_empty_voter_that_crashes_in_its_first_sync"),
     ("UnknownEpochIsLost", Script, "intact_disks_raise_no_alarm"),
+    ("ForeignListIgnored", Unit, "a_leader_with_the_new_list_also_commits"),
     ("SyncSkipsLeader", Suite("fast"), "a_sync_waits_for_the_leader"),
     ("SyncUnconfirmed", Suite("fast"), "a_sync_waits_until_a_majority"),
     ("SnapshotHasLaterWrites", Suite("prepare_and_apply"), "view_is_isolated_from_later_writes"),

@@ -81,8 +81,9 @@ impl<P: Clone> Peer<P> {
             self.find_awaited_witness()
         };
 
-        // A damaged voter has remedies of its own.
-        let witness = witness.filter(|it| !self.is_damaged(*it)).map(Obstacle::AwaitsWitness);
+        // A damaged voter has remedies of its own. One that only another list names may not exist.
+        let witness = witness.filter(|it| self.config.is_voter(*it) && !self.is_damaged(*it));
+        let witness = witness.map(Obstacle::AwaitsWitness);
         if let Some((voter, _)) = self.config.foreign_lists().next() {
             witness.or(Some(Obstacle::OtherList(voter)))
         } else if self.history.last() == Zxid::ZERO {

@@ -93,6 +93,8 @@ const DIRECTED_MUTANTS: &[Mutant] = &[
     Mutant::ForkIgnored,
     Mutant::EmptyVoterGetsDiff,
     Mutant::UnknownEpochIsLost,
+    // While the new voters are empty, the rule of witnesses also prevents the second quorum.
+    Mutant::ForeignListIgnored,
     // The recipes also read the clock, which hides it from programs that hold a lock only briefly.
     Mutant::LossOverlooked,
 ];
@@ -130,7 +132,6 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         Some((_, recipe)) => Plan::for_recipe(seed, *recipe),
         None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
         None if mutant == Mutant::EmptyVoterIsWitness => Plan::for_wipes(seed),
-        None if mutant == Mutant::ForeignListIgnored => Plan::for_growth(seed),
         None if RECONFIG_MUTANTS.contains(&mutant) => Plan::for_reconfig(seed),
         None if WAIT_MUTANTS.contains(&mutant) => Plan::for_waits(seed),
         None if mutant == Mutant::IdleSessionIsRenewed => Plan::for_silent_clients(seed),
