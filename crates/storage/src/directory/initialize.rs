@@ -4,13 +4,14 @@
 //! witnesses (C-229), so it stays until the member's next established epoch.
 //! `zkServer-initialize.sh` writes a line into it, because it also prepares replaced disks.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use super::DataDirectory;
-use crate::disk::{Access, Disk, Entry};
+use crate::disk::{Disk, Entry};
 use crate::error::Error;
 use crate::layout::Layout;
 use crate::old_files::remove_if_exists;
+use crate::recovery::is_empty_marker;
 
 const MARKER: &str = "initialize";
 
@@ -28,11 +29,6 @@ impl Layout {
         }
         Ok(markers)
     }
-}
-
-/// True if this marker lifts the rule of witnesses.
-pub(crate) fn is_empty_marker(disk: &dyn Disk, marker: &Path) -> bool {
-    !disk.open(marker, Access::Read).and_then(|file| file.length()).is_ok_and(|bytes| bytes > 0)
 }
 
 impl DataDirectory {

@@ -4,7 +4,7 @@
 mod checked_files;
 mod file_check;
 mod given_up;
-pub(crate) mod initialize;
+mod initialize;
 mod java_process;
 mod lock;
 mod quarantine;

@@ -26,7 +26,6 @@ use base::{SessionId, Zxid, mutant};
 use tree::Tree;
 use wire::{OpCode, Txn, TxnHeader};
 
-use crate::directory::initialize::is_empty_marker;
 use crate::disk::Disk;
 use crate::epochs::EpochFile;
 use crate::error::Error;
@@ -40,7 +39,7 @@ pub use remains::Remains;
 pub use replay::LogTail;
 use replay::{LogOrder, Replay};
 use scan::DirectoryScan;
-pub(crate) use scan::find_unsynced_empty_logs;
+pub(crate) use scan::{find_unsynced_empty_logs, is_empty_marker};
 
 /// The timeout of a session that is known only from its ephemerals, in milliseconds.
 const UNKNOWN_TIMEOUT_MS: i32 = 10_000;

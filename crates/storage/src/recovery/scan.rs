@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use base::{Zxid, mutant};
 
 use super::Epochs;
-use crate::disk::{Disk, Entry};
+use crate::disk::{Access, Disk, Entry};
 use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::file_name::{
@@ -20,6 +20,11 @@ use crate::log::{LogReader, LogStep, WATERMARK_FILE, Watermark, needed_logs, par
 use crate::old_files::REPLACED_PREFIX;
 use crate::snapshot::{Candidate, candidates};
 use crate::staging::STAGED_PREFIX;
+
+/// True if this `initialize` marker lifts the rule of witnesses.
+pub(crate) fn is_empty_marker(disk: &dyn Disk, marker: &Path) -> bool {
+    !disk.open(marker, Access::Read).and_then(|file| file.length()).is_ok_and(|bytes| bytes > 0)
+}
 
 /// The content of the data directories.
 pub(super) struct DirectoryScan {
