@@ -61,7 +61,7 @@ const FOUND: &[(Mutant, u64)] = &[
     (Mutant::DamagedServerVotes, 42),
     (Mutant::MovedSessionWrites, 498),
     (Mutant::SyncSkipsLeader, 30),
-    (Mutant::SyncUnconfirmed, 736),
+    (Mutant::SyncUnconfirmed, 572),
     (Mutant::MovedSessionUnsynced, 2),
     (Mutant::LeaderCommitsAlone, 2),
     (Mutant::HalfIsEnough, 2),
