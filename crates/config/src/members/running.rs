@@ -27,7 +27,7 @@ pub fn find_members(ensemble: &Ensemble) -> Vec<String> {
 }
 
 /// Describes each running member, other than `me`, that the member in `data_dir` has recorded.
-/// Returns `None` if there is no record. A copy of the directory dials nobody.
+/// Returns `None` if there is no record. A copy of the directory probes no member.
 ///
 /// # Errors
 /// Returns an error if the record is unreadable.

@@ -120,7 +120,7 @@ fn a_leader_awaits_every_voter_beside_an_empty_one_that_runs_java() {
 }
 
 #[test]
-fn a_wiped_server_that_an_old_vote_has_elected_excludes_nobody() {
+fn a_wiped_server_that_an_old_vote_has_elected_excludes_no_member() {
     let (me, other) = (ServerId(1), ServerId(2));
     for has_data in [false, true] {
         let mut cluster = Cluster::new(2, 0, TIMING);
