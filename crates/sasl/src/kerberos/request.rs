@@ -18,11 +18,15 @@ const REPLY_BYTES_MAX: usize = 1 << 17;
 const SERVICE_UNAVAILABLE: i32 = 29;
 const RESPONSE_TOO_BIG: i32 = 52;
 
+/// KDC errors that a replica also sends while its database is behind: an unknown client or server,
+/// and the two for a wrong key.
+const DATABASE_ERRORS: [i32; 4] = [6, 7, 24, 31];
+
 /// The token of all sockets. They are few, so each event makes the request look at all.
 const ANY_SOCKET: Token = Token(0);
 
 /// One address of a KDC.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(super) struct Target {
     /// The KDC as krb5.conf or DNS names it.
     pub(super) kdc: String,
@@ -33,6 +37,13 @@ pub(super) struct Target {
 pub(super) struct Reply {
     pub(super) sender: Target,
     pub(super) bytes: Vec<u8>,
+}
+
+impl Reply {
+    /// True for a refusal that a KDC with a newer database might not send.
+    pub(super) fn may_be_outdated(&self) -> bool {
+        decode::kdc_error(&self.bytes).is_some_and(|it| DATABASE_ERRORS.contains(&it.error_code))
+    }
 }
 
 pub(super) struct Request<'a> {
@@ -75,6 +86,20 @@ impl<'a> Request<'a> {
 
     pub(super) fn last_target(&self) -> Option<&Target> {
         self.calls.last().map(|call| &call.target)
+    }
+
+    pub(super) fn has_asked(&self, kdc: &str) -> bool {
+        self.calls.iter().any(|call| call.target.kdc == kdc)
+    }
+
+    /// Stops waiting for `first` and for the targets that were asked after it, except the `kept`
+    /// KDCs.
+    pub(super) fn cancel_from(&mut self, first: &Target, kept: &[String]) {
+        let later = self.calls.iter_mut().skip_while(|call| call.target != *first);
+        for call in later.filter(|call| !kept.contains(&call.target.kdc)) {
+            call.udp = None;
+            call.tcp = None;
+        }
     }
 
     pub(super) fn record_failure(&mut self, kdc: &str, error: &io::Error) {

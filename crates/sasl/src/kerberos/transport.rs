@@ -2,6 +2,9 @@
 //!
 //! As in MIT's library, a KDC that was asked can answer until the deadline. So the waits between
 //! two KDCs can be short, and a slow KDC is still of use.
+//!
+//! A replica may lack a new principal or key. So such a refusal counts only if the KDCs before its
+//! sender give no other reply.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -44,7 +47,8 @@ impl Transport {
         bytes: &[u8],
         deadline: Instant,
     ) -> Result<Vec<u8>> {
-        let mut kdcs = find_kdcs(config, realm)?;
+        let listed = find_kdcs(config, realm)?;
+        let mut kdcs = listed.clone();
         let last = lock(&self.last_asked).get(realm).cloned();
         let (last_kdc, last_address) = last.map(|it| (it.kdc, it.address)).unzip();
         begin_with(&mut kdcs, last_kdc);
@@ -57,6 +61,7 @@ impl Transport {
 
         let reply =
             ask_in_turn(&mut request, &kdcs, last_address).or_else(|| ask_again(&mut request));
+        let reply = reply.map(|reply| confirm_refusal(&mut request, &listed, reply));
 
         let next_first = reply.as_ref().map(|reply| &reply.sender).or(request.last_target());
         if let Some(target) = next_first {
@@ -96,6 +101,22 @@ fn ask_in_turn(
         }
     }
     None
+}
+
+/// Returns `reply`, unless it may be an outdated refusal and an earlier KDC answers too.
+fn confirm_refusal(request: &mut Request<'_>, listed: &[String], mut reply: Reply) -> Reply {
+    while reply.may_be_outdated() {
+        let position = listed.iter().position(|kdc| *kdc == reply.sender.kdc);
+        let earlier = &listed[..position.unwrap_or(0)];
+        request.cancel_from(&reply.sender, earlier);
+
+        let unasked = Vec::from_iter(earlier.iter().filter(|it| !request.has_asked(it)).cloned());
+        match ask_in_turn(request, &unasked, None).or_else(|| request.wait(Duration::MAX)) {
+            Some(other) => reply = other,
+            None => break,
+        }
+    }
+    reply
 }
 
 /// Repeats the request a few times, and then waits for as long as a reply can come.

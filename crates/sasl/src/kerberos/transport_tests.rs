@@ -136,6 +136,53 @@ fn a_late_datagram_counts_even_if_it_is_a_refusal() {
     }
 }
 
+const CLIENT_UNKNOWN: u8 = 6;
+
+#[test]
+fn a_replica_that_lacks_a_principal_does_not_outrun_a_slow_kdc() {
+    let kdcs = [(); 3].map(|()| FakeKdc::new());
+    let request = ask(&kdcs, TCP_ONLY);
+    let [mut first, mut second] = [&kdcs[0], &kdcs[1]].map(FakeKdc::accept);
+
+    // The client has seen the refusal once it closes that connection.
+    let refusal = kdc_error(CLIENT_UNKNOWN);
+    second.write_all(&u32::try_from(refusal.len()).unwrap().to_be_bytes()).unwrap();
+    second.write_all(&refusal).unwrap();
+    assert_eq!(second.read(&mut [0]).unwrap(), 0);
+
+    let _ = first.write_all(b"\0\0\0\x05reply");
+    assert_reply(request, b"reply");
+}
+
+#[test]
+fn the_refusal_of_the_kdc_that_last_answered_leads_back_to_the_first() {
+    let kdcs = [(); 2].map(|()| FakeKdc::new());
+    let config = config(&kdcs, "");
+    let client = thread::spawn(move || {
+        let transport = Transport::default();
+        transport.send(&config, "R", b"request", Instant::now() + TIMEOUT)?;
+        transport.send(&config, "R", b"request", Instant::now() + TIMEOUT)
+    });
+    let [_, client_of_second] = kdcs.each_ref().map(FakeKdc::receive);
+    kdcs[1].reply(client_of_second, b"first");
+
+    kdcs[1].reply(kdcs[1].receive(), &kdc_error(CLIENT_UNKNOWN));
+
+    kdcs[0].reply(kdcs[0].receive(), b"second");
+    assert_reply(client, b"second");
+}
+
+#[test]
+fn the_refusal_of_the_first_kdc_is_final() {
+    let kdcs = [(); 2].map(|()| FakeKdc::new());
+    let request = ask(&kdcs, "");
+    let [first, _] = kdcs.each_ref().map(FakeKdc::receive);
+
+    kdcs[0].reply(first, &kdc_error(CLIENT_UNKNOWN));
+
+    assert_reply(request, &kdc_error(CLIENT_UNKNOWN));
+}
+
 #[test]
 fn a_late_reply_over_tcp_counts_and_may_come_in_parts() {
     let kdcs = [(); 2].map(|()| FakeKdc::new());
