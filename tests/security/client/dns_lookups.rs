@@ -119,6 +119,16 @@ fn truncation_aliases_and_bad_targets_do_not_hide_a_kdc() -> Result<()> {
 }
 
 #[test]
+fn a_truncated_reply_is_used_if_the_name_server_has_no_tcp() -> Result<()> {
+    NameServer::run(|dns| {
+        let realm = Realm::start("zookeeper/localhost")?;
+        dns.set(&realm.records("UDP SRV PORT kdc.test\nUDP TRUNCATED"));
+        dns.turn_tcp_off()?;
+        realm.check_both_shells()
+    })
+}
+
+#[test]
 fn a_silent_name_server_does_not_hide_a_kdc() -> Result<()> {
     check_login(Some(SILENT), "UDP SRV PORT kdc.test")
 }

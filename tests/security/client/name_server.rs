@@ -21,6 +21,9 @@ pub const SILENT: &str = "127.0.0.2";
 pub const FAILING: &str = "127.0.0.3";
 pub const REFUSING: &str = "127.0.0.4";
 
+/// The address of a name server that has the records, but no TCP.
+const UDP_ONLY: &str = "127.0.0.5";
+
 /// As in a pod. Every name in the search domain has an address that leads nowhere.
 const RESOLVER: &str =
     "nameserver 127.0.0.1\nsearch svc.test wild.test\noptions ndots:5 timeout:2\n";
@@ -62,6 +65,7 @@ impl NameServer {
             Arc::new(Mutex::new(Zone { lines: vec![format!("* {code}")], ..Zone::default() }))
         };
         serve_udp("127.0.0.1", Some(server.zone.clone()))?;
+        serve_udp(UDP_ONLY, Some(server.zone.clone()))?;
         serve_udp(SILENT, None)?;
         serve_udp(FAILING, Some(failing("SERVFAIL")))?;
         serve_udp(REFUSING, Some(failing("REFUSED")))?;
@@ -79,6 +83,12 @@ impl NameServer {
     pub fn ask_first(&self, address: Option<&str>) -> Result<()> {
         let first = address.map(|it| format!("nameserver {it}\n")).unwrap_or_default();
         Ok(fs::write(self.files.path().join("resolv.conf"), first + RESOLVER)?)
+    }
+
+    /// Replaces this name server with one that refuses TCP connections.
+    pub fn turn_tcp_off(&self) -> Result<()> {
+        let resolver = RESOLVER.replace("127.0.0.1", UDP_ONLY);
+        Ok(fs::write(self.files.path().join("resolv.conf"), resolver)?)
     }
 
     /// Waits until a client that asks for `name` again and again has acted on the current records.

@@ -130,7 +130,7 @@ fn query(name: &str, kind: TYPE, scope: Scope) -> io::Result<Option<Vec<u8>>> {
 #[cfg(linux)]
 #[allow(unsafe_code, reason = "only the C library has the system's resolver")]
 mod resolver {
-    use std::ffi::{CStr, CString, c_char, c_int, c_void};
+    use std::ffi::{CStr, CString, c_char, c_int, c_ulong, c_void};
     use std::sync::LazyLock;
     use std::{io, mem};
 
@@ -142,10 +142,26 @@ mod resolver {
     const HOST_NOT_FOUND: c_int = 1;
     const NO_DATA: c_int = 4;
 
+    /// `RES_IGNTC`: a truncated reply is returned, and not fetched again over TCP.
+    const IGNORE_TRUNCATION: c_ulong = 0x20;
+
+    /// The place of the TC bit in a reply.
+    const TRUNCATED_BYTE: usize = 2;
+    const TRUNCATED_MASK: u8 = 0x02;
+
+    /// The first fields of `struct __res_state`.
+    #[repr(C)]
+    struct State {
+        retransmit_interval: c_int,
+        retries: c_int,
+        options: c_ulong,
+    }
+
     type ResQuery = unsafe extern "C" fn(*const c_char, c_int, c_int, *mut u8, c_int) -> c_int;
 
     unsafe extern "C" {
         safe fn __h_errno_location() -> *mut c_int;
+        safe fn __res_state() -> *mut State;
     }
 
     static RES_QUERY: LazyLock<Option<ResQuery>> =
@@ -168,23 +184,56 @@ mod resolver {
     }
 
     pub(super) fn query(name: &str, kind: u16, scope: Scope) -> io::Result<Option<Vec<u8>>> {
-        let function = match scope {
-            Scope::Exact => *RES_QUERY,
-            Scope::SearchDomains => *RES_SEARCH,
-        };
+        let mut buffer = vec![0; usize::from(u16::MAX)];
+
+        // A search would take a truncated reply without records for none, and try the next domain.
+        if scope == Scope::SearchDomains {
+            return send(*RES_SEARCH, name, kind, &mut buffer);
+        }
+
+        let over_udp = without_tcp(|| send(*RES_QUERY, name, kind, &mut buffer));
+        if buffer[TRUNCATED_BYTE] & TRUNCATED_MASK == 0 {
+            return over_udp;
+        }
+
+        // As in Java, the records that fit will do if the name server has no TCP.
+        let partial = over_udp.unwrap_or_default();
+        send(*RES_QUERY, name, kind, &mut buffer).or_else(|error| partial.map(Some).ok_or(error))
+    }
+
+    /// Runs a lookup that keeps a truncated reply.
+    fn without_tcp<T>(look_up: impl FnOnce() -> T) -> T {
+        // SAFETY: the state belongs to this thread. It is initialized first, because a lookup would
+        // otherwise do that, and overwrite the options.
+        unsafe {
+            libc::res_init();
+            (*__res_state()).options |= IGNORE_TRUNCATION;
+        }
+        let result = look_up();
+
+        // SAFETY: the state belongs to this thread.
+        unsafe { (*__res_state()).options &= !IGNORE_TRUNCATION };
+        result
+    }
+
+    /// The last reply stays in `buffer`, even if it has no records.
+    fn send(
+        function: Option<ResQuery>,
+        name: &str,
+        kind: u16,
+        buffer: &mut [u8],
+    ) -> io::Result<Option<Vec<u8>>> {
         let res_query = function.ok_or_else(|| io::Error::other("libresolv is missing"))?;
         let name = CString::new(name)?;
-        let mut reply = vec![0; usize::from(u16::MAX)];
+        let capacity = c_int::try_from(buffer.len()).map_err(io::Error::other)?;
 
         // SAFETY: the name ends with a NUL, and the buffer has the given length. The resolver's
         // state belongs to this thread.
         let length = unsafe {
-            let buffer = reply.as_mut_ptr();
-            res_query(name.as_ptr(), CLASS_INTERNET, kind.into(), buffer, u16::MAX.into())
+            res_query(name.as_ptr(), CLASS_INTERNET, kind.into(), buffer.as_mut_ptr(), capacity)
         };
         if let Ok(length) = usize::try_from(length) {
-            reply.truncate(length);
-            return Ok(Some(reply));
+            return Ok(buffer.get(..length).map(<[u8]>::to_vec));
         }
 
         // SAFETY: the pointer is to a variable of this thread.
