@@ -129,10 +129,13 @@ fn tls_a_crl_is_downloaded_and_reused() -> Result<()> {
         let (mut socket, _) = web.accept()?;
         let lines = BufReader::new(&socket).lines().map_while(Result::ok);
         let request: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
-        ensure!(request[0] == "GET /pki/ca.crl HTTP/1.0", "{request:?}");
-        let head = format!("HTTP/1.1 {status}\r\n\r\n").into_bytes();
-        socket.write_all(&[head, fs::read(pki.path("ca.crl"))?].concat())?;
-        drop(socket);
+        ensure!(request[0] == "GET /pki/ca.crl HTTP/1.1", "{request:?}");
+
+        // As a proxy does, this sends chunks and keeps the connection open.
+        let list = fs::read(pki.path("ca.crl"))?;
+        let head =
+            format!("HTTP/1.1 {status}\r\nTransfer-Encoding: chunked\r\n\r\n{:x}\r\n", list.len());
+        socket.write_all(&[head.as_bytes(), &list, b"\r\n0\r\n\r\n"].concat())?;
         ensure!(asking.join().ok() == Some(status == "200 OK"), "{status}\n{}", server.log());
     }
     wait_for_log(&server, "status is not 200")?;

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use ureq::config::Config;
-use ureq::http::{Uri, Version};
+use ureq::http::Uri;
 use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
 use ureq::unversioned::transport::{NextTimeout, TcpConnector};
 use ureq::{Agent, Error};
@@ -67,8 +67,8 @@ pub(super) fn http(url: &str, ocsp: Option<&[u8]>, deadline: Instant) -> io::Res
 
     let post = || agent.post(url).content_type("application/ocsp-request");
     let (reply, bytes_max) = match ocsp {
-        Some(body) => (post().version(Version::HTTP_10).send(body), SMALL_BYTES_MAX),
-        None => (agent.get(url).version(Version::HTTP_10).call(), FILE_BYTES_MAX),
+        Some(body) => (post().send(body), SMALL_BYTES_MAX),
+        None => (agent.get(url).call(), FILE_BYTES_MAX),
     };
     let reply = reply.map_err(to_io)?;
     if reply.status() != 200 {
