@@ -1,7 +1,8 @@
 //! The memory of the machine, and the limit and usage of this process.
 
-use std::fs;
+use std::cell::Cell;
 use std::path::Path;
+use std::{fs, io};
 
 /// Reads a file of Linux's `/proc` or `/sys`.
 fn read_table(path: &Path) -> Option<String> {
@@ -29,10 +30,21 @@ pub fn available_bytes() -> Option<usize> {
     size(&read_table(Path::new("/proc/meminfo"))?, "MemAvailable:")
 }
 
-/// The machine's memory or, on Linux, a lower limit of a cgroup or of `ulimit`.
+/// The machine's memory or, on Linux, a lower limit of a cgroup or of `ulimit`. Returns `None` if
+/// a limit cannot be read at the moment, as when no file descriptor is free.
 #[must_use]
 pub fn limit_bytes() -> Option<usize> {
-    let limits = [machine_bytes(), cgroup_limit(read_table)].into_iter();
+    let has_failed = Cell::new(false);
+    let read = |path: &Path| {
+        let text = cfg!(linux).then(|| fs::read_to_string(path))?;
+        text.inspect_err(|error| has_failed.set(has_failed.get() || is_transient(error))).ok()
+    };
+
+    let of_machine = cfg_select! {
+        linux => read(Path::new("/proc/meminfo")).and_then(|table| size(&table, "MemTotal:")),
+        _ => machine_bytes(),
+    };
+    let limits = [of_machine, cgroup_limit(read)].into_iter();
     #[cfg(linux)]
     let limits = {
         use rustix::process::{Resource, getrlimit};
@@ -41,7 +53,15 @@ pub fn limit_bytes() -> Option<usize> {
         let own = [(Resource::Rss, 1), (Resource::Data, 2), (Resource::As, 2)];
         limits.chain(own.map(|(it, part)| usize::try_from(getrlimit(it).current? / part).ok()))
     };
-    limits.flatten().min()
+    limits.flatten().min().filter(|_| !has_failed.get())
+}
+
+/// True if the process or the system is out of file descriptors or of memory.
+fn is_transient(error: &io::Error) -> bool {
+    cfg_select! {
+        unix => matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM)),
+        _ => error.kind() == io::ErrorKind::OutOfMemory,
+    }
 }
 
 /// Reads cgroup v1 and v2 limits. In a container the path is the host's and the limit is at the

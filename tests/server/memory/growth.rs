@@ -5,6 +5,7 @@ use harness::ensemble::Ensemble;
 use harness::standalone::{folder, settings, start};
 use harness::{Server, Settings, assert_soon, ours};
 use procfs::process::Process;
+use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use wire::{CreateMode, DeleteRequest, OpCode, SetDataRequest};
 
 const LIMIT_BYTES: u64 = 64 << 20;
@@ -139,4 +140,23 @@ fn a_leader_that_sends_a_snapshot_stays_within_the_limit() {
     });
     assert_eq!(send_all(&mut session, OpCode::SetData, sets), 30_000);
     assert_peak_within_limit(&ensemble[leader]);
+}
+
+/// `ulimit -m` stands for the limit of a container, which takes privileges to change.
+#[test]
+fn a_limit_that_changes_while_the_server_runs_takes_effect() {
+    let server = Server::plain(harness::Kind::rookeeper()).unwrap();
+    let mut session = open(&server);
+    assert_eq!(create_all(&mut session, 0..600, 100_000, CreateMode::Persistent), 600);
+
+    for (limit_bytes, event, created) in
+        [(LIMIT_BYTES, "memory low", 0), (4 * LIMIT_BYTES, "memory recovered", 1)]
+    {
+        let limit = Rlimit { current: Some(limit_bytes), maximum: None };
+        prlimit(Pid::from_raw(server.pid().cast_signed()), Resource::Rss, limit).unwrap();
+
+        server.wait_for_log(event).unwrap();
+        let mut session = open(&server);
+        assert_eq!(create_all(&mut session, 600..601, 100_000, CreateMode::Persistent), created);
+    }
 }

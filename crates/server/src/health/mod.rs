@@ -93,6 +93,8 @@ impl Health {
 
     /// Repeats the checks, and logs what has changed.
     fn check(&self) {
+        crate::memory::refresh_limit();
+
         let mut logged = self.logged.lock();
         self.check_files();
 

@@ -1,7 +1,7 @@
 //! The memory budgets, as fractions of the process's memory limit.
 
 use super::MIB;
-use super::limit::LIMIT_BYTES;
+use super::limit::limit_bytes;
 
 /// A budget: the memory limit divided by the first field, capped at the second field in MiB.
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +69,6 @@ impl MemoryBudget {
     pub(crate) const COMPACTION_STEP: MemoryBudget = MemoryBudget(64, 4);
 
     pub(crate) fn bytes(self) -> usize {
-        (*LIMIT_BYTES / self.0).min(self.1 * MIB)
+        (limit_bytes() / self.0).min(self.1 * MIB)
     }
 }

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use parking_lot::Mutex;
 
 use super::MemoryBudget;
-use super::limit::{GAUGE, LIMIT_BYTES};
+use super::limit::{GAUGE, limit_bytes};
 
 /// Long replies, connections and sessions may fill the memory up to this percentage of the limit.
 pub(super) const ADMISSION_PERCENT: usize = 94;
@@ -35,7 +35,8 @@ pub(super) fn purge() {
 
 /// The free bytes below `percent` of the limit. Purges first if they are fewer than `wanted`.
 fn free_bytes(percent: usize, wanted: usize) -> usize {
-    let measure = || (*LIMIT_BYTES / 100 * percent).saturating_sub(GAUGE.used_bytes().unwrap_or(0));
+    let measure =
+        || (limit_bytes() / 100 * percent).saturating_sub(GAUGE.used_bytes().unwrap_or(0));
     Some(measure()).filter(|free| *free >= wanted).unwrap_or_else(|| {
         purge();
         measure()

@@ -19,9 +19,9 @@ use node::Backpressure;
 
 pub(crate) use self::budget::MemoryBudget;
 pub(crate) use self::input::{InputBudget, InputPermit};
-pub(crate) use self::limit::configure;
-pub use self::limit::is_limited;
-use self::limit::{GAUGE, LIMIT_BYTES};
+use self::limit::GAUGE;
+pub(crate) use self::limit::{configure, refresh_limit};
+pub use self::limit::{is_limited, limit_bytes};
 pub(crate) use self::output::{OutputBudget, OutputUsage};
 
 const MIB: usize = 1 << 20;
@@ -52,27 +52,21 @@ pub(crate) struct TreeSize {
     pub(crate) pre_image_bytes: usize,
 }
 
-/// The memory limit of this process. In a server, call it only after [`crate::Server::start`], which
-/// applies `rookeeper.memoryLimit`.
-#[must_use]
-pub fn memory_limit_bytes() -> usize {
-    *LIMIT_BYTES
-}
-
 /// The connections that are accepted however full the memory is. An idle one takes about 2 KiB.
 pub(crate) fn guaranteed_connections() -> usize {
-    *LIMIT_BYTES / (256 << 10)
+    limit_bytes() / (256 << 10)
 }
 
 /// The sessions that are created however full the memory is.
 pub(crate) fn guaranteed_sessions() -> usize {
-    *LIMIT_BYTES / (16 << 10)
+    limit_bytes() / (16 << 10)
 }
 
 /// The server's memory limit, usage and budgets.
 #[derive(Debug)]
 pub(crate) struct Memory {
-    limit_bytes: usize,
+    /// Returns the current limit.
+    limit_bytes: fn() -> usize,
     gauge: &'static platform::memory::RssGauge,
     /// The usage at the last [`Memory::measure`]; 0 if it is unknown.
     measured_bytes: AtomicUsize,
@@ -95,10 +89,10 @@ pub(crate) struct Memory {
 impl Memory {
     /// Uses the process's memory limit.
     pub(crate) fn of_process(backpressure: Arc<Backpressure>) -> Memory {
-        Memory::with_limit(*LIMIT_BYTES, backpressure)
+        Memory::with_limit(limit_bytes, backpressure)
     }
 
-    fn with_limit(limit_bytes: usize, backpressure: Arc<Backpressure>) -> Memory {
+    fn with_limit(limit_bytes: fn() -> usize, backpressure: Arc<Backpressure>) -> Memory {
         Memory {
             limit_bytes,
             gauge: &GAUGE,
@@ -119,7 +113,7 @@ impl Memory {
     }
 
     pub(crate) fn limit_bytes(&self) -> usize {
-        self.limit_bytes
+        (self.limit_bytes)()
     }
 
     /// The usage that is compared with the limit; `None` if the system does not report it.
@@ -151,13 +145,13 @@ impl Memory {
         // Large writes leave as many free pages as they use, and one batch of them can touch a
         // sixth of the limit before the next measurement. A purge near the limit would be too late.
         let least_bytes = self.purged_bytes.fetch_min(used_bytes, Ordering::Relaxed);
-        let room_bytes = self.limit_bytes.saturating_sub(least_bytes);
+        let room_bytes = self.limit_bytes().saturating_sub(least_bytes);
         becomes_short || used_bytes > least_bytes + room_bytes / 3
     }
 
     /// Estimates the part of the usage that would be needed again after a restart.
     fn find_lasting(&self, used_bytes: usize, tree: TreeSize) -> usize {
-        let percent = self.limit_bytes / 100;
+        let percent = self.limit_bytes() / 100;
         let tree_kb = (tree.bytes / 1000).max(1);
         let per_mille = used_bytes.div_ceil(tree_kb);
         let best = self.best_per_mille.fetch_min(per_mille, Ordering::Relaxed).min(per_mille);
@@ -179,7 +173,8 @@ impl Memory {
     /// does not get the writes of all others refused.
     fn resize_output_pool(&self, used_bytes: usize) {
         let other_bytes = used_bytes.saturating_sub(self.output.bytes());
-        let free_bytes = (self.limit_bytes / 100 * COMPACTION_PERCENT).saturating_sub(other_bytes);
+        let free_bytes =
+            (self.limit_bytes() / 100 * COMPACTION_PERCENT).saturating_sub(other_bytes);
 
         let pool_bytes = free_bytes.max(MemoryBudget::OUTPUT_UNDER_PRESSURE.bytes());
         self.output.set_pool_bytes(pool_bytes.min(MemoryBudget::CLIENT_OUTPUT.bytes()));
@@ -191,12 +186,12 @@ impl Memory {
     }
 
     fn is_full_at(&self, used_bytes: usize) -> bool {
-        used_bytes > self.limit_bytes / 100 * HIGH_WATER_PERCENT
+        used_bytes > self.limit_bytes() / 100 * HIGH_WATER_PERCENT
     }
 
     /// True if the tree is worth compacting at this usage.
     pub(crate) fn is_nearly_full_at(&self, used_bytes: usize) -> bool {
-        used_bytes > self.limit_bytes / 100 * COMPACTION_PERCENT
+        used_bytes > self.limit_bytes() / 100 * COMPACTION_PERCENT
     }
 
     /// Ends a shortage if a restart would. Call it when a compaction has freed what it could.
@@ -212,7 +207,7 @@ impl Memory {
 
     /// The usage above which the limit is almost reached.
     pub(crate) fn critical_bytes(&self) -> usize {
-        self.limit_bytes / 100 * CRITICAL_PERCENT
+        self.limit_bytes() / 100 * CRITICAL_PERCENT
     }
 
     fn percent_max(&self) -> usize {
@@ -223,13 +218,13 @@ impl Memory {
         self.lasting_bytes.store(used_bytes, Ordering::Relaxed);
 
         let was_short = self.is_short();
-        let is_short = used_bytes > self.limit_bytes / 100 * percent_max;
+        let is_short = used_bytes > self.limit_bytes() / 100 * percent_max;
         if is_short == was_short || self.backpressure.set_memory_short(is_short) == is_short {
             return;
         }
 
         let used = used_bytes / MIB;
-        let limit = self.limit_bytes / MIB;
+        let limit = self.limit_bytes() / MIB;
         match is_short {
             true => tracing::error!(
                 "memory low, {used} of {limit} MiB used; writes that add to the tree are refused. \
@@ -248,7 +243,7 @@ mod tests {
     fn holes_and_pre_images_count_only_beyond_their_bounds() {
         const PERCENT: usize = 1_000_000;
         let backpressure = Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED));
-        let memory = Memory::with_limit(100 * PERCENT, backpressure);
+        let memory = Memory::with_limit(|| 100 * PERCENT, backpressure);
 
         // The usage, the tree, its pre-images, and what counts.
         for [used, tree, pre_images, lasting] in [
@@ -273,7 +268,7 @@ mod tests {
         for (purged, is_short, last) in [(22, false, 48), (82, true, 88)] {
             let backpressure = Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED));
             backpressure.set_memory_short(is_short);
-            let memory = Memory::with_limit(100 * MIB, backpressure);
+            let memory = Memory::with_limit(|| 100 * MIB, backpressure);
             memory.purged_bytes.store(purged * MIB, Ordering::Relaxed);
 
             assert!(!memory.needs_purge(last * MIB, tree), "at {last}%");
@@ -283,8 +278,10 @@ mod tests {
 
     #[test]
     fn low_memory_state_has_hysteresis() {
-        let memory =
-            Memory::with_limit(100 * MIB, Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED)));
+        let memory = Memory::with_limit(
+            || 100 * MIB,
+            Arc::new(Backpressure::new(node::LoadLimits::UNLIMITED)),
+        );
         for (used, expect) in [(79, false), (81, true), (79, true), (77, false), (79, false)] {
             memory.record_usage(used * MIB, memory.percent_max());
             assert_eq!(memory.is_short(), expect, "{used}");
