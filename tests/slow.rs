@@ -98,6 +98,7 @@ mod ensemble {
         mod logs;
         mod outages;
         mod pipelines;
+        mod progress;
         mod reads;
     }
 

@@ -68,6 +68,11 @@ impl<E> Engine<E> {
         let load = inbox.take(&mut self.messages);
 
         let replica = shared.replica.read();
+        if shared.directory.take_log_progress() {
+            let progress = Input::Peer(PeerInput::Zab(zab::Input::DiskProgress));
+            core.handle(&mut Context { replica: &replica, now, sink: shell }, progress);
+        }
+
         let mut rest = self.messages.drain(..);
         for index in 0.. {
             if index % Tree::PREFETCH_MAX == 0 {

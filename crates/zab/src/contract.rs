@@ -94,6 +94,8 @@ pub enum Input<P> {
     Persisted(LogPosition),
     /// [`Effect::SaveAcceptedEpoch`] or [`Effect::ProbeDisk`] is durable.
     AcceptedEpochSaved(Epoch),
+    /// The log's disk has completed an fsync that makes no transaction durable, as for a new file.
+    DiskProgress,
     /// [`Effect::ProbeDisk`] could not write.
     ProbeFailed,
     /// [`Effect::SaveCurrentEpoch`] is durable.

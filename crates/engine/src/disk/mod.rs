@@ -308,6 +308,9 @@ impl DiskWorker {
 
         // When the core gets the report, its backpressure check must no longer count these bytes.
         self.shared.disk_queue.lock().mark_written();
+
+        // The report covers the fsyncs so far, so they need no input of their own.
+        let _ = self.shared.directory.take_log_progress();
         host.report_persisted(last_position(&synced.batches));
 
         self.snapshot_or_roll(host)

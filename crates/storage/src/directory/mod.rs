@@ -22,7 +22,7 @@ pub use java_process::JavaProcess;
 use lock::Lock;
 pub use standalone::changes_znodes;
 
-use crate::disk::{Disk, DiskSpace, RealDisk};
+use crate::disk::{Disk, DiskSpace, FsyncProgress, RealDisk};
 use crate::epochs::EpochFile;
 use crate::error::Error;
 use crate::exclusive::Exclusive;
@@ -67,6 +67,7 @@ pub struct DataDirectory {
     logs: Exclusive,
     snapshots: Exclusive,
     newest_snapshot: NewestSnapshot,
+    log_progress: FsyncProgress,
     /// The last `acceptedEpoch` given to `save_epoch`, or `NO_EPOCH`.
     accepted_epoch: AtomicI64,
 }
@@ -85,6 +86,7 @@ impl DataDirectory {
             logs: Exclusive::default(),
             snapshots: Exclusive::default(),
             newest_snapshot: NewestSnapshot::default(),
+            log_progress: FsyncProgress::default(),
             accepted_epoch: NO_EPOCH.into(),
         }
     }
@@ -209,10 +211,17 @@ impl DataDirectory {
     #[must_use]
     pub fn log_writer(&self, options: LogOptions) -> LogWriter {
         let Layout { snap_dir, log_dir } = &self.layout;
-        let writer = LogWriter::new(self.disk.clone(), log_dir, options);
+        let writer = LogWriter::new(self.log_progress.observe(self.disk.clone()), log_dir, options);
         let writer = writer.claiming(&self.logs, &self.newest_snapshot);
         let writer = writer.placed(&self.placement, &self.own_files);
         if snap_dir == log_dir { writer } else { writer.record_name_in(snap_dir) }
+    }
+
+    /// True if the log writer has completed an fsync since the last call. A new log file takes
+    /// several before its first entry is durable.
+    #[must_use]
+    pub fn take_log_progress(&self) -> bool {
+        self.log_progress.take()
     }
 
     /// Runs [`write_snapshot`] in the snapshot directory. Any thread may call this, one at a time.

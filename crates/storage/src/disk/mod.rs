@@ -7,12 +7,14 @@ use std::path::Path;
 
 pub mod fake;
 mod identity;
+mod observed;
 mod overlay;
 mod real;
 mod stream;
 mod with_history;
 
 pub use identity::FileIdentity;
+pub(crate) use observed::FsyncProgress;
 pub use overlay::OverlayDisk;
 pub use real::RealDisk;
 pub(crate) use stream::FileSource;

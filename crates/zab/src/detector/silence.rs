@@ -104,11 +104,16 @@ impl SilenceTimer {
     /// does not count on it.
     pub(crate) fn tick(&mut self, now_ms: i64) -> bool {
         self.due_ms = now_ms + heartbeat_interval_ms(self.timeout_ms);
-        self.ticks += i64::from(!self.is_busy);
         self.ticks_since_ping += 1;
-
+        let is_ping_late = self.ticks_since_ping > 1;
         let has_data = core::mem::take(&mut self.has_data);
-        self.ticks_since_ping > 1 && (self.is_unread || has_data)
+
+        // The end of a short isolation may wait in the same backlog as the pings. So an isolation
+        // counts by the leader's heartbeats, and not by the time that its data takes.
+        let is_in_backlog = self.is_isolated && is_ping_late && has_data;
+        self.ticks += i64::from(!self.is_busy && !is_in_backlog);
+
+        is_ping_late && (self.is_unread || has_data)
     }
 
     pub(crate) fn silence_ms(self) -> i64 {
@@ -147,7 +152,8 @@ mod tests {
             ("silence", nothing, false, false, Some(7)),
             ("a ping", |it| it.record_ping(1, 0), false, false, Some(9)),
             ("data", |it| it.record_data(0), false, false, Some(9)),
-            ("an isolated leader", |it| it.record_data(0), true, false, Some(7)),
+            ("an isolated leader", |it| it.record_ping(1, 0), true, false, Some(7)),
+            ("its backlog", |it| it.record_data(0), true, false, Some(8)),
             ("a busy leader", |it| it.record_ping(KEEPALIVE, 0), true, false, None),
             ("a master", |it| it.record_ping(0, 0), true, true, Some(15)),
             ("backpressure", SilenceTimer::record_backpressure, false, false, None),

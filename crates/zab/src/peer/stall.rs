@@ -12,8 +12,8 @@ use super::role::Role;
 use crate::contract::{Effect, ElectionCause, LeaderLostReason, StepDownReason};
 use crate::detector::stall_threshold_ms;
 
-/// How long a disk that writes wait for may complete nothing, without fast failover. An election
-/// then disconnects every client, so a disk that is slow but moves must not cause one.
+/// How long a disk that writes wait for may complete nothing, without fast failover. A member
+/// that yields then disconnects clients, so a disk that is slow but moves must not make it.
 const WRITES_WAIT_MS_MAX: i64 = 3000;
 
 impl<P: Clone> Peer<P> {
@@ -90,7 +90,7 @@ impl<P: Clone> Peer<P> {
         }
 
         if self.role.failover_timeout_ms().is_none() {
-            self.step_down_if_writes_wait(now_ms);
+            self.yield_if_writes_wait(now_ms);
             return;
         }
 
@@ -109,17 +109,20 @@ impl<P: Clone> Peer<P> {
         });
     }
 
-    /// Without fast failover there is no hand-over, but all writes wait for a leader that is far
-    /// behind.
-    fn step_down_if_writes_wait(&mut self, now_ms: i64) {
-        if self.role.leader().is_none() || !self.detector.disk.is_behind {
+    /// Without fast failover, ends the role of a member for whose disk writes wait. Those of a
+    /// learner's clients do once its log queue is full, and all do once the leader is far behind.
+    fn yield_if_writes_wait(&mut self, now_ms: i64) {
+        let cause = if self.role.serving_link().is_some() {
+            ElectionCause::LeaderLost(LeaderLostReason::DiskStalled)
+        } else if self.role.leader().is_some() && self.detector.disk.is_behind {
+            ElectionCause::SteppedDown(StepDownReason::DiskStalled)
+        } else {
             return;
-        }
+        };
 
-        // The stall also makes this server abstain. It could otherwise be elected again.
+        // The stall also makes this server abstain. It could otherwise be elected.
         self.detector.disk.lower_threshold(WRITES_WAIT_MS_MAX);
         if self.detector.disk.is_stalled() {
-            let cause = ElectionCause::SteppedDown(StepDownReason::DiskStalled);
             self.start_election(now_ms, Some(cause));
         }
     }

@@ -132,18 +132,19 @@ pub(crate) enum AckKind {
     Proposal,
 }
 
-/// The zxid for which a server's log has been awaited longest, and when the wait began.
+/// How far a server's log was durable when it last advanced, and when that was. `None` while it
+/// lacks nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct AckTimer(Option<(Zxid, i64)>);
 
 impl AckTimer {
-    /// Updates the wait for a log that is durable up to `durable`, and should be up to `last`. The
-    /// timer restarts whenever the log reaches the awaited zxid.
+    /// Updates the wait for a log that is durable up to `durable`, and should be up to `last`. Any
+    /// progress restarts the timer, because a slow link may need long for a burst of proposals.
     fn update(&mut self, durable: Zxid, last: Zxid, now_ms: i64) {
         if durable >= last {
             self.0 = None;
-        } else if self.0.is_none_or(|(awaited, _)| durable >= awaited) {
-            self.0 = Some((last, now_ms));
+        } else if self.0.is_none_or(|(before, _)| durable > before) {
+            self.0 = Some((durable, now_ms));
         }
     }
 
@@ -620,8 +621,8 @@ impl LearnerSet {
     }
 
     /// Runs the learners' timers, once per tick and before its pings. Returns the learners to
-    /// disconnect: those that have timed out, and voters that respond but do not acknowledge the
-    /// log, which ends at `last`. A new connection may help, and it tells them that they lag.
+    /// disconnect: those that have timed out, and voters that respond but acknowledge no more of
+    /// the log, which ends at `last`. A new connection may help, and it tells them that they lag.
     pub(crate) fn check_timeouts<P>(
         &mut self,
         last: Zxid,
