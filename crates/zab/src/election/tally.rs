@@ -126,7 +126,12 @@ impl Tally {
         let follows = |other: &Notification| {
             other.vote.leader == vote.leader && other.vote.epoch == vote.epoch
         };
-        let supports = |server| self.out_of_election.get(&server).is_some_and(follows);
+
+        // This server hears no voter that only the leader's list has, such as one that is being
+        // removed. It would otherwise stay out until the next election.
+        let supports = |server| {
+            !config.is_voter(server) || self.out_of_election.get(&server).is_some_and(follows)
+        };
         config.config_of(vote.leader).quorum.is_met(supports)
     }
 }
