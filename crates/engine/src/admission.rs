@@ -92,7 +92,9 @@ impl Applicant {
 
         match (self.pass, self.answer) {
             _ if !has_line => Err(PeerRefusal::Unlisted),
-            (Some(pass), Some(InquiryAnswer::Process(it))) if it == pass.fingerprint() => {
+            (Some(pass), Some(InquiryAnswer::Process(it)))
+                if it.fingerprint == pass.fingerprint() =>
+            {
                 Ok(Ground::Confirmed)
             }
             (None, Some(InquiryAnswer::Legacy)) if !self.wants_secret => Ok(Ground::Legacy),
@@ -133,7 +135,8 @@ mod tests {
     }
 
     fn answer_of(process: u128) -> Option<InquiryAnswer> {
-        Some(InquiryAnswer::Process(pass(process, false).fingerprint()))
+        let fingerprint = pass(process, false).fingerprint();
+        Some(InquiryAnswer::Process(wire::Responder::new(fingerprint, ServerId(1))))
     }
 
     /// Process 1, which has just started on another host.

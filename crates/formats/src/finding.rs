@@ -116,6 +116,8 @@ kinds! {
     TreeDiffers = "tree-differs", Error;
     /// The member does not vote as the member lists say.
     VoteDiffers = "vote-differs", Error;
+    /// A step that the next election needs has failed when it was tried.
+    RehearsalFailed = "rehearsal-failed", Error;
 
     /// The start would fail.
     StartRefused = "start-refused", Error;
@@ -228,8 +230,9 @@ impl Finding {
     #[must_use]
     pub fn endangers_member(&self) -> bool {
         // Member lists differ during a change without `reconfig`. The quorum of each counts
-        // instead.
-        const HARMLESS: [Kind; 5] = [
+        // instead. Low memory ends with a rolling restart, which it must not block.
+        const HARMLESS: [Kind; 6] = [
+            Kind::MemoryLow,
             Kind::VoteDiffers,
             Kind::StoreUnusable,
             Kind::CounterExhausted,
@@ -242,7 +245,7 @@ impl Finding {
     /// True if the member may not serve again after a restart.
     #[must_use]
     pub fn endangers_restart(&self) -> bool {
-        self.is(Kind::StoreUnusable) || self.endangers_member() && !self.is(Kind::MemoryLow)
+        self.is(Kind::StoreUnusable) || self.endangers_member()
     }
 
     /// The form in a member's report, and in the output of `--json`.

@@ -22,6 +22,8 @@ pub mod member_report;
 pub mod number;
 pub mod properties;
 pub mod protection;
+#[cfg(feature = "member-report")]
+pub mod rehearsal;
 pub mod secrets;
 pub mod server_line;
 pub mod srvr;

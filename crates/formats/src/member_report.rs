@@ -3,7 +3,7 @@
 //! Released servers and users' scripts know these lines, so a key never changes.
 
 use alloc::borrow::ToOwned;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -12,6 +12,7 @@ use core::fmt::{self, Display};
 use serde_json::{Value, json};
 
 use crate::finding::{self, Finding, Kind};
+use crate::rehearsal::Rehearsal;
 use crate::srvr::{Mode, field, hex};
 use crate::usage::Usage;
 
@@ -83,8 +84,8 @@ pub struct MemberReport {
     pub quorums: Vec<WeightedVoters>,
     /// The last transaction that it has fsynced.
     pub durable_zxid: Option<u64>,
-    /// The voters that accepted its last new connections, each with the age of that probe.
-    pub reached_ms_ago: BTreeMap<i64, u64>,
+    /// Its last rehearsal. Apache ZooKeeper and release 0.4.0 make none.
+    pub rehearsal: Option<Rehearsal>,
     /// The leader that it follows.
     pub leader: Option<i64>,
     /// The followers that are in sync with it.
@@ -138,7 +139,6 @@ impl MemberReport {
 
         let listed = field(reply, "Findings").and_then(parse_findings);
         let quorums = field(reply, "Quorums").and_then(|it| serde_json::from_str(it).ok());
-        let reached = field(reply, "Reached").and_then(|it| serde_json::from_str(it).ok());
 
         MemberReport {
             has_checks: listed.is_some(),
@@ -146,7 +146,7 @@ impl MemberReport {
             id: number(reply, "Server id"),
             quorums: quorums.unwrap_or_default(),
             durable_zxid: field(reply, "Durable zxid").and_then(hex),
-            reached_ms_ago: reached.unwrap_or_default(),
+            rehearsal: field(reply, "Rehearsal").and_then(Rehearsal::parse),
             leader: number(reply, "Leader"),
             followers: ids("Followers").unwrap_or_default(),
             observers: ids("Observers").unwrap_or_default(),
@@ -191,11 +191,12 @@ impl Display for MemberReport {
         let listed = || Value::from_iter(self.findings.iter().map(Finding::to_json));
         write_line(f, "Findings", self.has_checks.then(listed))?;
 
-        let reached = &self.reached_ms_ago;
+        let reached = self.rehearsal.as_ref().map(Rehearsal::reached).unwrap_or_default();
         write_line(f, "Server id", self.id)?;
         write_line(f, "Quorums", (!self.quorums.is_empty()).then(|| json!(self.quorums)))?;
         write_line(f, "Durable zxid", self.durable_zxid.map(|zxid| format!("{zxid:#x}")))?;
         write_line(f, "Reached", (!reached.is_empty()).then(|| json!(reached)))?;
+        write_line(f, "Rehearsal", self.rehearsal.as_ref().map(Rehearsal::to_json))?;
         write_line(f, "Leader", self.leader)?;
         write_line(f, "Followers", join_ids(&self.followers))?;
         write_line(f, "Observers", join_ids(&self.observers))?;
@@ -250,6 +251,7 @@ fn number<T: core::str::FromStr>(reply: &str, key: &str) -> Option<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::rehearsal::{Outcome, Step};
 
     #[test]
     fn the_released_lines_are_read_and_written_unchanged() {
@@ -276,17 +278,20 @@ mod tests {
     #[test]
     fn any_other_finding_is_repeated_as_a_warning_or_a_note() {
         let findings = [Kind::PeerTls, Kind::DiskLow].map(|it| Finding::new(it, "a\nb", "c"));
+        let step = |outcome| Step { age_ms: 40, outcome };
+        let peers = [(2, step(Outcome::Passed)), (3, step(Outcome::Failed("d\ne".into())))].into();
         let report = MemberReport {
             has_checks: true,
             findings: findings.into(),
             quorums: [[(1, 0, 1)].into()].into(),
-            reached_ms_ago: [(2, 40)].into(),
+            rehearsal: Some(Rehearsal { disk: None, peers }),
             ..MemberReport::default()
         };
 
         let reply = report.to_string();
 
         assert!(reply.starts_with("Warning: a\\nb; c\nNote: a\\nb; c\n"), "{reply}");
+        assert!(reply.contains("\nReached: {\"2\":40}\n"), "{reply}");
         assert_eq!(MemberReport::parse(&reply), report);
     }
 }

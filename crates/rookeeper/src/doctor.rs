@@ -111,11 +111,15 @@ fn check_start(
             return Ok(Verdict { sentence, would_start: false, exit_code: error.exit_code() });
         }
     };
-    report.add(data::describe(config, &data));
+    let mut of_data = data::describe(config, &data);
 
     // The running server's own findings are mostly those that the files have just shown.
-    let known: Vec<Finding> = report.findings().cloned().collect();
+    let known: Vec<Finding> = report.findings().chain(&of_data.findings).cloned().collect();
     let members = members::check_members(config, &data, &known)?;
+    if members.others_serve {
+        data::advise_joining(&mut of_data);
+    }
+    report.add(of_data);
     report.add(members.check);
 
     let is_migration = request.shows_all
@@ -143,6 +147,12 @@ fn check_start(
 
 /// The verdict on a server that would start. It names the gravest reservation.
 fn judge(config: &ServerConfig, report: &Report) -> Verdict {
+    // An operator who looks for "would start" must not go on.
+    if report.findings().any(|it| it.is(Kind::RehearsalFailed)) {
+        let sentence = "Rookeeper could not join the running members. Nothing was changed.".into();
+        return Verdict { sentence, would_start: true, exit_code: 1 };
+    }
+
     let has_error = |name| report.has_errors_in(name);
     let fails_clients =
         ["security", "data", "running-server", "differences"].into_iter().any(has_error);

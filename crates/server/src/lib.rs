@@ -57,6 +57,6 @@ pub use lifecycle::{ExitReason, Server, ServerError};
 pub use memory::headroom::{available_memory, set_memory_purge};
 pub use memory::{is_limited as has_memory_limit, limit_bytes as memory_limit_bytes};
 pub use node::zab::EnsembleId;
-pub use quorum::has_quorum_without_me;
+pub use quorum::{check_joining, has_quorum_without_me};
 pub use runtime::random_secret;
 pub use storage::{DataDirectory, Origin, Progress};

@@ -123,6 +123,9 @@ impl Inquiry {
     /// server's is only called back. `i64::MAX` itself has a meaning to Java.
     const FIRST_ID: i64 = i64::MAX - (1 << 16);
 
+    /// The packet type. It is no [`PacketKind`](crate::PacketKind), because no core sees it.
+    const PACKET_KIND: i32 = 1014;
+
     /// The id under which `me` asks. Members have different ones, so that they can ask at once.
     #[must_use]
     pub fn id_of(me: ServerId) -> ServerId {
@@ -136,27 +139,109 @@ impl Inquiry {
     }
 
     /// Appends the frame that follows the greeting. It is a vote in the form without a
-    /// configuration, because Java would parse even an empty one.
-    pub fn write(out: &mut Vec<u8>) {
+    /// configuration, because Java would parse even an empty one. Its round is `asks_back`.
+    pub fn write(asks_back: bool, out: &mut Vec<u8>) {
         const LOOKING: i32 = 0;
         const VERSION: i32 = 1;
 
         let frame = begin_frame(out);
         LOOKING.write(out);
         // The candidate, its zxid, the round and the epoch.
-        for field in [i64::MIN, i64::MIN, 0, i64::MIN] {
+        for field in [i64::MIN, i64::MIN, asks_back.into(), i64::MIN] {
             field.write(out);
         }
         VERSION.write(out);
         end_frame(out, frame);
+    }
+
+    /// True if the payload of that frame asks the server to make an inquiry in return.
+    #[must_use]
+    pub fn asks_back(payload: &[u8]) -> bool {
+        ElectionNotification::read(payload).is_ok_and(|vote| vote.round == 1)
+    }
+
+    /// Appends the packet that asks on a quorum port. Only a [`Responder`] knows it.
+    pub fn write_packet(out: &mut Vec<u8>) {
+        let kind = Inquiry::PACKET_KIND;
+        QuorumPacket { kind, zxid: Zxid::ZERO, data: None, identities: None }.write(out);
+    }
+
+    /// True for the result of [`Inquiry::write_packet`].
+    #[must_use]
+    pub fn is_packet(packet: &QuorumPacket<'_>) -> bool {
+        packet.kind == Inquiry::PACKET_KIND
+    }
+}
+
+/// What a server that shows a pass says about itself, to anyone who can reach its peer ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Responder {
+    /// Identifies its process.
+    pub fingerprint: Fingerprint,
+    /// Its `myid`.
+    pub server: ServerId,
+    /// The committed id of its ensemble.
+    pub ensemble: Option<u64>,
+    /// True if its quorum port is open only while it leads.
+    pub shares_quorum_port: bool,
+    /// True if it connects to the others with TLS.
+    pub dials_tls: bool,
+    /// True if it logs in to the others with SASL.
+    pub logs_in: bool,
+}
+
+impl Responder {
+    /// A process that tells nothing but its id.
+    #[must_use]
+    pub fn new(fingerprint: Fingerprint, server: ServerId) -> Responder {
+        Responder {
+            fingerprint,
+            server,
+            ensemble: None,
+            shares_quorum_port: false,
+            dials_tls: false,
+            logs_in: false,
+        }
+    }
+
+    /// Appends the frame that answers an inquiry, on either port.
+    pub fn write(&self, out: &mut Vec<u8>) {
+        let flags =
+            [self.ensemble.is_some(), self.shares_quorum_port, self.dials_tls, self.logs_in];
+
+        let frame = begin_frame(out);
+        out.extend_from_slice(InquiryAnswer::MAGIC);
+        out.extend_from_slice(&self.fingerprint.0);
+        out.extend_from_slice(&self.server.0.to_be_bytes());
+        out.extend_from_slice(&self.ensemble.unwrap_or(0).to_be_bytes());
+        out.extend_from_slice(&flags.map(u8::from));
+        end_frame(out, frame);
+    }
+
+    /// Further bytes are skipped, so that a later release can add fields.
+    fn read(bytes: &[u8]) -> Option<Responder> {
+        let (fingerprint, rest) = bytes.split_first_chunk()?;
+        let (server, rest) = rest.split_first_chunk()?;
+        let (ensemble, rest) = rest.split_first_chunk()?;
+        let [has_ensemble, shares_quorum_port, dials_tls, logs_in] =
+            rest.first_chunk()?.map(|flag| flag != 0);
+
+        Some(Responder {
+            fingerprint: Fingerprint(*fingerprint),
+            server: ServerId(i64::from_be_bytes(*server)),
+            ensemble: has_ensemble.then(|| u64::from_be_bytes(*ensemble)),
+            shares_quorum_port,
+            dials_tls,
+            logs_in,
+        })
     }
 }
 
 /// The reply to an [`Inquiry`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InquiryAnswer {
-    /// A server that shows a pass, with its process's fingerprint.
-    Process(Fingerprint),
+    /// A server that shows a pass.
+    Process(Responder),
     /// A vote, as Apache ZooKeeper and release 0.4.0 send.
     Legacy,
 }
@@ -165,20 +250,11 @@ impl InquiryAnswer {
     /// Begins the payload. No vote begins like that.
     const MAGIC: &[u8] = b"RKPRWHO\x01";
 
-    /// Appends the frame with which a process answers.
-    pub fn write(fingerprint: Fingerprint, out: &mut Vec<u8>) {
-        let frame = begin_frame(out);
-        out.extend_from_slice(InquiryAnswer::MAGIC);
-        out.extend_from_slice(&fingerprint.0);
-        end_frame(out, frame);
-    }
-
-    /// Reads the payload of a frame. Further bytes are skipped, so that a later release can add
-    /// fields.
+    /// Reads the payload of a frame.
     #[must_use]
     pub fn read(payload: &[u8]) -> Option<InquiryAnswer> {
         match payload.strip_prefix(InquiryAnswer::MAGIC) {
-            Some(rest) => Some(InquiryAnswer::Process(Fingerprint(*rest.first_chunk()?))),
+            Some(rest) => Responder::read(rest).map(InquiryAnswer::Process),
             None => ElectionNotification::read(payload).ok().map(|_| InquiryAnswer::Legacy),
         }
     }
@@ -267,12 +343,15 @@ mod tests {
     #[test]
     fn an_answer_tells_a_process_from_a_legacy_server_and_from_other_bytes() {
         let fingerprint = Pass::new(&KEY, false).fingerprint();
+        let responder =
+            Responder { ensemble: Some(7), dials_tls: true, ..Responder::new(fingerprint, IDS[1]) };
         let mut answer = Vec::new();
-        InquiryAnswer::write(fingerprint, &mut answer);
+        responder.write(&mut answer);
         let mut vote = Vec::new();
-        Inquiry::write(&mut vote);
+        Inquiry::write(true, &mut vote);
 
-        assert_eq!(InquiryAnswer::read(&answer[4..]), Some(InquiryAnswer::Process(fingerprint)));
+        assert!(Inquiry::asks_back(&vote[4..]));
+        assert_eq!(InquiryAnswer::read(&answer[4..]), Some(InquiryAnswer::Process(responder)));
         assert_eq!(InquiryAnswer::read(&vote[4..]), Some(InquiryAnswer::Legacy));
         assert_eq!(InquiryAnswer::read(&answer[4..20]), None);
         assert_ne!(fingerprint, Pass::new(&SECRET, false).fingerprint());

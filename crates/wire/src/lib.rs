@@ -46,7 +46,7 @@ mod txn;
 mod watch;
 
 pub use acl::{Acl, Id, Perms};
-pub use admission::{Fingerprint, Inquiry, InquiryAnswer, Pass, PeerRefusal};
+pub use admission::{Fingerprint, Inquiry, InquiryAnswer, Pass, PeerRefusal, Responder};
 pub use connect::{ConnectRequest, ConnectResponse, PASSWORD_LEN};
 pub use election::{ElectionGreeting, ElectionNotification, NOTIFICATION_BYTES_MAX};
 pub use error_code::ErrorCode;

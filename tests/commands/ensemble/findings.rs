@@ -1,12 +1,16 @@
 //! The log, `status`, `doctor` and the gauge show the same findings.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::library::recipes::block_on;
+use harness::small_disk::SmallDisk;
 use harness::{Kind, Settings, Workspace, http, ours, ports};
 use rookeeper_client::Client;
+use rustix::process::Signal;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -119,6 +123,86 @@ fn status_and_cluster_list_agree_on_a_dead_member() -> Result<()> {
 }
 
 #[test]
+fn status_says_what_to_do_about_absent_members_and_how_many_a_quorum_lacks() -> Result<()> {
+    let mut ensemble = Ensemble::of(&ours(5)).start()?;
+    ensemble.kill(&[3, 4, 5])?;
+    ensemble[2].signal(Signal::STOP)?;
+    ensemble.wait_until_not_serving(&[1])?;
+    let mut here = Workspace::without_server();
+    here.address = ensemble.connect_string();
+
+    let status = here.run("rookeeper status --timeout 2", 3);
+
+    status
+        .expect_stdout("the server is down or cannot be reached; start it")
+        .expect_stdout("is paused or overloaded")
+        .expect_stdout("a quorum needs at least 2 more voters\nunavailable");
+    Ok(())
+}
+
+#[test]
+fn doctor_tells_an_empty_member_to_start_only_if_the_others_have_a_quorum() -> Result<()> {
+    let mut ensemble = Ensemble::dynamic(&ours(3)).start()?;
+    ensemble.kill(&[1])?;
+    ensemble.wait_for_write(2)?;
+    std::fs::remove_dir_all(ensemble[1].files())?;
+    let script = format!(
+        "cd {}; echo db.autocreate=false >> zoo.cfg; rookeeper doctor zoo.cfg",
+        ensemble.folder(1).display()
+    );
+    let here = Workspace::without_server();
+
+    let report = here.stdout(&script);
+    ensure!(report.contains("start this member") && !report.contains("`initialize`"), "{report}");
+
+    ensemble.kill(&[2, 3])?;
+    ensure!(here.stdout(&script).contains("`initialize`"));
+    Ok(())
+}
+
+#[test]
+fn doctor_takes_no_write_in_progress_for_damage() -> Result<()> {
+    let here = Workspace::with(|it| it.line("snapCount=2000"));
+    let address = here.server.as_ref().unwrap().addr();
+    let is_done = AtomicBool::new(false);
+
+    let reports = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let mut session = Session::open(address, 30_000).unwrap();
+            while !is_done.load(Ordering::Relaxed) {
+                session.set_data("/", &[7; 1000]).unwrap();
+            }
+        });
+        let doctor = |_| here.command("rookeeper doctor zoo.cfg").output();
+        let reports: Vec<_> = (0..20).map(doctor).collect();
+        is_done.store(true, Ordering::Relaxed);
+        reports
+    });
+
+    for report in reports {
+        let report = report?;
+        let text = String::from_utf8(report.stdout)?;
+        ensure!(report.status.success() && !text.contains("[data-"), "{text}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_disk_with_too_few_inodes_for_the_next_files_is_full() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let disk = SmallDisk::mount_with(&folder.path().join("disk"), "size=400m,nr_inodes=100")?;
+    let here = Workspace::with(|it| it.data_dir(disk.path().join("data")));
+    here.run("rookeeper status", 0);
+
+    let mut files = (0..).map(|number| disk.path().join(number.to_string()));
+    ensure!(files.any(|path| std::fs::write(path, "").is_err()));
+    std::fs::remove_file(disk.path().join("0"))?;
+
+    here.run("rookeeper status", 1).expect_stdout("inodes").expect_stdout("[disk-full]");
+    Ok(())
+}
+
+#[test]
 fn a_member_that_is_slow_to_answer_is_not_called_down() -> Result<()> {
     let slow = std::net::TcpListener::bind("127.0.0.1:0")?;
     let script = format!("rookeeper status --json --timeout 1 --server {}", slow.local_addr()?);
@@ -141,5 +225,8 @@ fn commands_reach_a_member_that_is_not_added_yet() -> Result<()> {
     let status = here.run(&format!("rookeeper status --config {}", config.display()), 1);
 
     status.expect_stdout("add it if it is new").expect_stdout("4 of 4 serving");
+    let sessions = here.run(&format!("rookeeper sessions --config {}", config.display()), 0);
+    let table = here.run(&format!("rookeeper status --config {}", config.display()), 1);
+    ensure!(!table.stdout.contains("127.0.0.1:0"), "{table:?}\n{sessions:?}");
     Ok(())
 }

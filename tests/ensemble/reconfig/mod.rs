@@ -7,6 +7,7 @@ mod admission;
 mod changes;
 mod client;
 mod files;
+mod gate;
 mod growth;
 mod hand_over;
 mod known_faults;

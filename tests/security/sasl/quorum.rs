@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use base::ServerId;
-use harness::ensemble::Ensemble;
+use harness::ensemble::{Ensemble, Operator};
 use harness::kdc::{Kdc, jaas_section};
 use harness::load::{self, Load};
 use harness::{JAVA, Kind, Server, Settings, ours, wait_until, workspace};
@@ -118,16 +118,46 @@ fn java_and_rookeeper_lead_each_other_with_kerberos() -> Result<()> {
 }
 
 #[test]
+fn kerberos_is_turned_on_one_member_at_a_time_and_the_gate_needs_no_kdc() -> Result<()> {
+    let (folder, mut kdc) = (tempfile::tempdir()?, Kdc::start()?);
+    let jaas = kerberos_jaas(&kdc.add_principal(MEMBER)?);
+    let mut ensemble = start(&ours(3), folder.path(), 0, &jaas, Some(&kdc))?;
+    for steps in 1..=3 {
+        ensemble.rolling_restart(|it| with_switches(it, steps))?;
+    }
+
+    kdc.stop();
+    let leader = ensemble.leader()?;
+    ensemble.stop_if_ok(leader)
+}
+
+#[test]
+fn a_member_that_has_dropped_the_user_of_another_keeps_the_leader_from_stopping() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let jaas =
+        digest_jaas("right-secret").replace("user_member", "user_old=\"right-secret\" user_member");
+    let mut ensemble = start(&ours(3), folder.path(), 3, &jaas, None)?;
+    let [leader, caller, callee] = ensemble.leader_first()?[..] else { unreachable!() };
+
+    let as_old = jaas.replace("username=\"member", "username=\"old");
+    for (id, jaas) in [(caller, as_old), (callee, digest_jaas("right-secret"))] {
+        fs::write(ensemble.folder(id).join("jaas.conf"), jaas)?;
+        ensemble[id].restart()?;
+        ensemble.wait_for_write(id)?;
+    }
+
+    let operator = Operator { servers: ensemble.connect_string(), auth: None };
+    operator.expect(&format!("ok-to-stop {leader} --timeout 30"), 1, "refused the credentials")?;
+    ensemble.stop_if_ok(callee)
+}
+
+#[test]
 fn the_switches_are_turned_on_one_member_at_a_time() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let kinds = ours(3);
     let mut ensemble = start(&kinds, folder.path(), 0, &digest_jaas("right-secret"), None)?;
     for steps in 1..=3 {
-        for member in 1..=3 {
-            ensemble[member].respawn_with(|it| with_switches(it, steps))?;
-            ensemble.wait_until_ready()?;
-            ensemble.wait_for_write(member)?;
-        }
+        ensemble.rolling_restart(|it| with_switches(it, steps))?;
     }
     Ok(())
 }

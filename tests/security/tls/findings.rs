@@ -1,7 +1,7 @@
 //! What `status` and the log say of certificates that the open links do not notice.
 
 use anyhow::{Result, ensure};
-use harness::{JAVA, Kind, ours, wait_until};
+use harness::{JAVA, Kind, Runner, Settings, ours, wait_until};
 
 use super::ok_to_stop::Members;
 use crate::security::tls::support::{DEADLINE, LOCALHOST, Pki};
@@ -67,6 +67,7 @@ fn the_rotation_of_a_ca_raises_no_alarm() -> Result<()> {
         for id in 1..=3 {
             members.install(source, &format!("{id}.{end}"))?;
             members.run("status --timeout 30").expect_exit(0);
+            members.run(&format!("cluster ok-to-stop {id} --timeout 30")).expect_exit(0);
         }
     }
 
@@ -115,4 +116,43 @@ fn the_store_of_a_client_port_is_checked_too() -> Result<()> {
     pki.sign("server", "ca", LOCALHOST, 30)?;
     pki.run("rm ca.crt")?;
     server.wait_for_log("finding=store-unusable")
+}
+
+/// The steps are those of `docs/operations/tls.md`, for clients.
+#[test]
+fn the_gate_works_while_the_clients_move_to_tls() -> Result<()> {
+    let mut members = Members::start(&ours(3))?;
+    let [key, trust] =
+        ["member.pem", "ca.crt"].map(|it| members.pki.path(it).display().to_string());
+    let first = harness::ports::free(3);
+    let secure = |id: u16| first + id - 1;
+
+    for id in members.ensemble.leader_first()?.into_iter().rev() {
+        members.ensemble.stop_if_ok(id)?;
+        members.ensemble[id].respawn_with(|it| {
+            it.line(format!("secureClientPort={}\nssl.keyStore.location={key}", secure(id)))
+                .line(format!("ssl.trustStore.location={trust}"))
+        })?;
+        members.ensemble.wait_for_write(id)?;
+    }
+
+    let servers = [1, 2, 3].map(|id| format!("127.0.0.1:{}", secure(id))).join(",");
+    let run = |words: &str| {
+        let options = ["--server", &servers, "--key-store", &key, "--trust-store", &trust];
+        Runner::rookeeper().args(words.split(' ')).args(options).run()
+    };
+    for id in members.ensemble.leader_first()?.into_iter().rev() {
+        run(&format!("cluster ok-to-stop {id} --timeout 30")).expect_exit(0);
+        members.ensemble[id].terminate()?;
+
+        let file = members.ensemble.folder(id).join("zoo.cfg");
+        let config = std::fs::read_to_string(&file)?;
+        let kept = config.lines().filter(|line| !line.starts_with("clientPort"));
+        std::fs::write(&file, kept.flat_map(|line| [line, "\n"]).collect::<String>())?;
+        members.ensemble[id].respawn_with(|it| Settings { keeps_config: true, ..it })?;
+        wait_until("all members serve", DEADLINE, || Ok(run("status").code == Some(0)))?;
+    }
+
+    members.run("status").expect_exit(125);
+    Ok(())
 }

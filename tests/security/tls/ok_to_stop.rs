@@ -155,6 +155,25 @@ fn a_member_whose_disk_is_behind() -> Result<()> {
 }
 
 #[test]
+fn a_data_dir_whose_fsync_hangs_beside_a_sound_log_disk() -> Result<()> {
+    let mut members = Members::start(&ours(3))?;
+    let [leader, sound, stalled] = members.ensemble.leader_first()?[..] else { unreachable!() };
+
+    // The name of the first log file is recorded in `dataDir`.
+    members.ask(leader, 30).expect_exit(0);
+    let data_dir = members.ensemble[stalled].data_dir().display().to_string();
+    std::fs::write(members.ensemble.folder(stalled).join(STALL_FILE), data_dir)?;
+
+    let cause = format!("server {stalled} does not complete an fsync");
+    members.ask(leader, 3).expect_exit(1).expect_stdout(&cause);
+    members.ask(stalled, 30).expect_exit(0);
+
+    // The test of the disk has not blocked the member's log.
+    members.ensemble[sound].kill9()?;
+    members.ensemble.wait_for_write(stalled)
+}
+
+#[test]
 fn a_stalled_disk_of_an_idle_ensemble_with_local_sessions() -> Result<()> {
     let members = Members::start_with(&ours(3), |_| "localSessionsEnabled=true".into())?;
     let [leader, _, stalled] = members.ensemble.leader_first()?[..] else { unreachable!() };
@@ -196,6 +215,9 @@ fn beside_java_only_the_stop_of_java_is_fully_checked() -> Result<()> {
     members.ask(1, 30).expect_exit(3).expect_stdout("server 3: it runs Apache ZooKeeper");
     let answer = members.ask(3, 30).expect_exit(0);
     ensure!(answer.stdout.contains("would come back was not checked"), "{answer:?}");
+
+    // An inquiry greets under an id with these first digits.
+    ensure!(!members.ensemble[3].log().contains("92233720368547"), "Java was sent a rehearsal");
 
     members.stop(3)?;
     members.ask(1, 30).expect_exit(1);

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::load::{self, Load};
-use harness::{Kind, Release, Server, Settings, workspace};
+use harness::{Kind, Release, Runner, Server, Settings, workspace};
 use wire::CreateMode;
 
 use crate::security::tls::support::{LOCALHOST, Pki, wait_for_log, word};
@@ -60,10 +60,20 @@ fn tls_quorum_is_turned_on_in_three_rolling_restarts() -> Result<()> {
     let kinds = vec![Kind::rookeeper(); 3];
     let mut ensemble = start(&pki, &kinds, "fips-mode=false")?;
     for step in ["portUnification=true", "sslQuorum=true", "portUnification=false"] {
-        for member in 1..=3 {
-            respawn(&mut ensemble[member], step)?;
-            (1..=3).try_for_each(|member| ensemble.wait_for_write(member)).context(step)?;
+        // `doctor` accepts this round, but not the last one ahead of its time.
+        let config = std::fs::read_to_string(ensemble.folder(1).join("zoo.cfg"))?;
+        let doctor = |lines: &str| {
+            let next = ensemble.folder(1).join("next.cfg");
+            std::fs::write(&next, format!("{config}\n{lines}\n"))?;
+            anyhow::Ok(Runner::rookeeper().arg("doctor").arg(next).run())
+        };
+        doctor(step)?.expect_exit(0);
+        if step != "portUnification=false" {
+            let report = doctor("sslQuorum=true\nportUnification=false")?;
+            report.expect_exit(1).expect_stdout("could not join the running members");
         }
+
+        ensemble.rolling_restart(|it| it.line(step)).context(step)?;
     }
     ensure!(ensemble[1].metric("zk_rookeeper_quorum_cert_expiry_seconds")? > 86_400);
 
@@ -77,6 +87,21 @@ fn tls_quorum_is_turned_on_in_three_rolling_restarts() -> Result<()> {
     std::fs::remove_dir_all(ensemble[empty].files())?;
     ensemble[empty].restart()?;
     ensure!(ensemble[empty].metric("zk_approximate_data_size")? > 10_000_000);
+    Ok(())
+}
+
+#[test]
+fn doctor_finds_that_only_this_member_of_a_java_ensemble_would_use_tls() -> Result<()> {
+    let pki = Pki::new()?;
+    pki.issue("member", "ca", LOCALHOST)?;
+    let ensemble = start(&pki, &[Kind::rookeeper(), harness::JAVA, harness::JAVA], "")?;
+    let config = std::fs::read_to_string(ensemble.folder(1).join("zoo.cfg"))?;
+    let next = ensemble.folder(1).join("next.cfg");
+    std::fs::write(&next, config + "\nsslQuorum=true\n")?;
+
+    let report = Runner::rookeeper().arg("doctor").arg(next).run();
+
+    report.expect_exit(1).expect_stdout("an election with server 3 would fail");
     Ok(())
 }
 

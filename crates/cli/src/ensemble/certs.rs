@@ -202,6 +202,8 @@ secureClientPort=2281
 serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
 ssl.keyStore.location={store}
 ssl.trustStore.location={dir}/client-ca.pem
+# A running ensemble without TLS needs three rolling restarts for the next line, with
+# portUnification=true in the first two: see docs/operations/tls.md#between-servers.
 sslQuorum=true
 ssl.quorum.keyStore.location={store}
 ssl.quorum.trustStore.location={dir}/ca.pem

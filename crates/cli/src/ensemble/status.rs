@@ -7,7 +7,7 @@ use std::time::Duration;
 use command::{Color, CommandResult, write_output};
 use formats::escape::escape_field;
 use formats::finding::Kind;
-use ops::members::{Probe, Row, assess};
+use ops::members::{Probe, Row, assess, count_lacking_voters};
 use serde_json::json;
 
 use crate::common::members::find_members;
@@ -23,7 +23,8 @@ const HEADER: [&str; 8] =
 
 /// Words of a problem whose remedy differs in the Helm chart, and the remedy there. A pod has no
 /// stopped server to repair, and its configuration is written at each start.
-const CHART_REMEDIES: [(&[&str], &str); 6] = [
+const CHART_REMEDIES: [(&[&str], &str); 7] = [
+    (&["start it, or check its address"], "see `kubectl describe pod` for that member"),
     (
         &["recover resync"],
         "instead of a resync, delete that pod's volume claims and then the pod, while the others \
@@ -70,11 +71,13 @@ impl Status {
         let mut rows = inspector.survey_anew(&members).await;
         inspector.find_divergences(&rows, Probe::UnlessEqual).await.mark(&mut rows);
         let (health, exit_code) = assess(&rows, members.is_complete);
+        let lacking = count_lacking_voters(&rows, &members);
         if self.options.json {
             inspector.find_history_starts(&mut rows).await;
-            CommandOutput::json_only(json!({ "health": health, "members": rows })).print(true);
+            let value = json!({ "health": health, "lackingVoters": lacking, "members": rows });
+            CommandOutput::json_only(value).print(true);
         } else {
-            write_output(report(&rows, health, members.is_complete).as_bytes());
+            write_output(report(&rows, health, members.is_complete, lacking).as_bytes());
         }
         Ok(exit_code)
     }
@@ -127,7 +130,7 @@ fn describe_problems(row: &Row) -> Vec<String> {
 }
 
 /// Formats the table, the problem of each member, and the summary.
-fn report(rows: &[Row], health: &str, has_members: bool) -> String {
+fn report(rows: &[Row], health: &str, has_members: bool, lacking: Option<usize>) -> String {
     let paint = |color: Color, text: &str| command::paint(color, text, &io::stdout());
     let lines: Vec<_> =
         [HEADER.map(String::from)].into_iter().chain(rows.iter().map(cells)).collect();
@@ -160,6 +163,11 @@ fn report(rows: &[Row], health: &str, has_members: bool) -> String {
             }
             false => "the member list cannot be read; allow the word conf, or use --auth or SASL\n",
         };
+    }
+
+    if let Some(count) = lacking {
+        let voters = if count == 1 { "voter" } else { "voters" };
+        text += &format!("a quorum needs at least {count} more {voters}\n");
     }
 
     let color = match health {

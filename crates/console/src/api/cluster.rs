@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use ops::Login;
 use ops::members::{
     Divergences, Inspector, MemberCache, Members, Probe, Row, Seeds, WordError, assess,
-    find_tls_ports,
+    count_lacking_voters, find_tls_ports,
 };
 use ops::sessions::Surveyor;
 use rookeeper_client::{Client, ConnectCause, Server};
@@ -153,7 +153,12 @@ impl Cluster {
 
         let described: Vec<Value> = rows.iter().map(|row| describe_row(row, &readings)).collect();
         let (health, _) = assess(&rows, members.is_complete);
-        let value = json!({ "timeMs": time_ms, "health": health, "members": described });
+        let value = json!({
+            "timeMs": time_ms,
+            "health": health,
+            "lackingVoters": count_lacking_voters(&rows, &members),
+            "members": described,
+        });
 
         let taken = Instant::now();
         *sample = Some(Sample { taken, has_metrics: with_metrics, value: value.clone() });

@@ -48,11 +48,13 @@ impl Metrics {
 
     pub(super) fn of_mntr(mntr: &Mntr) -> Metrics {
         let timings = |names: &[&str]| {
-            let sum = |prefix: &str| {
-                let mut values = names.iter().map(|name| mntr.get(&format!("zk_{prefix}_{name}")));
-                values.try_fold(0, |sum: u64, value| sum.checked_add(value?))
-            };
-            Some(Timings { count: sum("cnt")?, total_us: sum("sum")?.checked_mul(1000)? })
+            names.iter().try_fold(Timings::default(), |total, name| {
+                let (count, sum_ms) = mntr.summary(name)?;
+                Some(Timings {
+                    count: total.count.checked_add(count)?,
+                    total_us: total.total_us.checked_add(sum_ms.checked_mul(1000)?)?,
+                })
+            })
         };
 
         Metrics {

@@ -58,7 +58,7 @@ function describeEnsemble(sample) {
 }
 
 /** @param {Sample} sample */
-function describeMembers({ members }) {
+function describeMembers({ members, lackingVoters }) {
   const figures = [t("Lag"), t("Latency avg/max"), t("Connections")].map(numeric);
   const headings = ["ID", t("Role"), t("Address"), t("Zxid"), ...figures, t("Version")];
   const rows = members.map((it) => [
@@ -71,7 +71,8 @@ function describeMembers({ members }) {
     number(it.connections),
     h("span", { class: "nowrap", title: it.version ?? "" }, versionOf(it)),
   ]);
-  return [table(headings, rows), ...members.flatMap(describeProblems)];
+  const lack = lackingVoters && t("Voters that must come back for a quorum: at least {count}", { count: lackingVoters });
+  return [lack ? notice(lack, "bad") : null, table(headings, rows), ...members.flatMap(describeProblems)];
 }
 
 /** @param {Member} member */

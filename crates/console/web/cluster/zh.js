@@ -6,6 +6,7 @@ export default {
   "diverged": "数据不一致",
   "unavailable": "不可用",
   "unreachable": "无法连接",
+  "Voters that must come back for a quorum: at least {count}": "至少还需恢复 {count} 个投票成员，才能达到半数以上",
   "leader": "Leader",
   "follower": "Follower",
   "observer": "Observer",

@@ -43,7 +43,7 @@ import { ensembleName } from "./session.js";
  * @property {number | null} processBytes
  * @property {{ dataBytes: number, latencySumMs: number, latencyCount: number } | null} metrics
  *
- * @typedef {{ timeMs: number, health: string, members: Member[] }} Sample
+ * @typedef {{ timeMs: number, health: string, lackingVoters: number | null, members: Member[] }} Sample
  *
  * @typedef {object} MemberDetail
  * @property {Member} member

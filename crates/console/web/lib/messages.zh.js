@@ -170,6 +170,10 @@ export default {
   "server {id} has other server.N lines": "服务器 {id} 的 server.N 配置不同",
   "start a quorum of both lists, or make them equal": "请启动两份列表中各自半数以上的成员，或将它们改为一致",
   "the connection was closed without a response": "连接已关闭，未收到响应",
+  "the server is down or cannot be reached": "服务器已宕机或无法连接",
+  "start it, or check its address and the firewall": "请启动它，或检查其地址和防火墙",
+  "the server accepts connections, but is paused or overloaded": "服务器接受连接，但已暂停或过载",
+  "check its machine and its log": "请检查它所在的机器和它的日志",
   "no response within {count} s": "{count} 秒内没有响应",
   "the port expects TLS, but this client sent plaintext; {Remedy}": "该端口要求 TLS，{Remedy}",
   "use --tls or --trust-store, with --key-store if it needs a certificate":
@@ -196,11 +200,13 @@ export default {
     "每个成员的证书都须由所有成员信任的 CA 签发，并带有 {Needs}",
   "serverAuth, clientAuth, and its name and address": "serverAuth、clientAuth 及其名称和地址",
   "the log of the member that refuses has the cause": "原因见拒绝连接的成员的日志",
-  "a new TLS connection to {servers}; Apache ZooKeeper is not probed, so {Result}":
-    "到 {servers} 的新 TLS 连接；不会探测 Apache ZooKeeper，因此{Result}",
+  "a new TLS connection to {servers}; Apache ZooKeeper and older releases are not probed, so {Result}":
+    "到 {servers} 的新 TLS 连接；不会探测 Apache ZooKeeper 和旧版本，因此{Result}",
   "the certificate was checked only against this member's trust store": "只用该成员自己的信任库检查了证书",
   "disk space low: {dir} has less than {count} MiB free, and the next snapshot and log file would not fit; {Remedy}":
     "磁盘空间不足：{dir} 的可用空间少于 {count} MiB，容纳不下下一个快照和日志文件；{Remedy}",
+  "disk space low: {dir} has run out of blocks or inodes, and the next snapshot and log file would not fit; {Remedy}":
+    "磁盘空间不足：{dir} 的数据块或 inode 已耗尽，容纳不下下一个快照和日志文件；{Remedy}",
   "disk space low: {dir} has less than {count} MiB free; {Remedy}": "磁盘空间不足：{dir} 的可用空间少于 {count} MiB；{Remedy}",
   "the server stops once the disk is full, so purge old files, or enlarge it": "磁盘写满后服务器会停止，请清理旧文件或扩容",
   "cannot create the next log or snapshot in {place}; {Remedy}": "无法在 {place} 中创建下一个日志或快照；{Remedy}",

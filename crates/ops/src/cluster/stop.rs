@@ -5,18 +5,16 @@
 
 use std::collections::BTreeMap;
 
-use base::ServerId;
 use command::{CommandError, CommandResult};
-use formats::member_report::WeightedVoters;
+use formats::rehearsal;
 use futures_util::future::join_all;
 use rookeeper_client::{Client, ErrorCode, Server};
 use tokio::time::{Instant, sleep, timeout};
-use zab::{Quorum, QuorumConfig, WeightedVoter};
 
 use super::admin::POLL_INTERVAL;
 use super::stop_rules::{Evidence, StopAnswer};
 use crate::is_connection_error;
-use crate::members::{Inspector, Members, Mode, Probe, Row, assess};
+use crate::members::{Inspector, Members, Mode, Probe, Row, assess, find_quorums};
 
 /// Answers whether the ensemble keeps serving if server `id` stops now.
 ///
@@ -27,7 +25,7 @@ pub async fn check_stop(
     members: &Members,
     id: i64,
 ) -> CommandResult<StopAnswer> {
-    // This round makes every member load its stores. Only later probes meet them on both sides.
+    // This round makes every member load its stores. Only a later rehearsal meets all of them.
     let rows = inspector.survey_anew(members).await;
     let reloaded = Instant::now();
     check_any_responds(&rows, members)?;
@@ -37,12 +35,11 @@ pub async fn check_stop(
         find_synced(inspector, &rows, id)
     );
 
-    let zxid_before = rows.iter().filter_map(|row| row.srvr.zxid).max();
-    let deadline = Instant::now() + inspector.timeout;
+    let deadline = Instant::now().max(reloaded + rehearsal::INTERVAL) + inspector.timeout;
     let mut goals = BTreeMap::new();
     loop {
         // Both are read before the survey, which a silent member draws out. Afterwards, an old
-        // probe could look new, and the others would get no second round.
+        // rehearsal could look new, and the others would get no second round.
         let since_reload = reloaded.elapsed();
         let is_last = Instant::now() >= deadline;
 
@@ -54,13 +51,12 @@ pub async fn check_stop(
             goals.entry(id).or_insert(zxid);
         }
 
-        let quorums = find_quorums(&rows, members);
+        let quorums = find_quorums(rows.iter().filter(|row| row.srvr.mode.is_member()), members);
         let evidence = Evidence {
             rows: &rows,
             quorums: &quorums,
             synced: &synced,
             goals: &goals,
-            has_written: goals.values().max().copied() > zxid_before,
             since_reload,
         };
         let answer = evidence.judge(id);
@@ -101,22 +97,4 @@ async fn commits(inspector: &Inspector, server: &Server) -> bool {
         reply.is_ok_and(|reply| reply.map_or_else(|error| is_refusal(error.code()), |_| true))
     };
     inspector.in_session(server, write).await.unwrap_or(false)
-}
-
-/// Every configuration that a member has or awaits, since the next election may need any of them.
-fn find_quorums(rows: &[Row], members: &Members) -> Vec<Quorum> {
-    let reported = rows.iter().filter(|row| row.srvr.mode.is_member());
-    let mut quorums: Vec<Quorum> =
-        reported.flat_map(|it| &it.report.quorums).map(to_quorum).collect();
-
-    // Java reports none.
-    if quorums.is_empty() {
-        quorums.extend(QuorumConfig::parse(&members.list).ok().map(|config| config.quorum));
-    }
-    quorums
-}
-
-fn to_quorum(voters: &WeightedVoters) -> Quorum {
-    let voter = |&(id, group, weight)| (ServerId(id), WeightedVoter { group, weight });
-    Quorum::Hierarchical(voters.iter().map(voter).collect())
 }

@@ -4,16 +4,18 @@
 //! The answer is yes only if nothing about the remaining voters is unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat;
 use std::time::Duration;
 
 use base::ServerId;
 use formats::finding::{Finding, Kind};
+use formats::rehearsal::{Outcome, Rehearsal, Step};
 use zab::Quorum;
 
 use crate::members::{Mode, Row, WordError};
 
-const NO_TRANSACTION: &str = "whether their disks respond: with local sessions, only a client that \
-    has logged in can cause a transaction; use --auth or SASL";
+const CHECK_CONNECTION: &str = "check the server.N lines, the firewall, and the TLS and SASL \
+    settings of both";
 
 /// The answer of `cluster ok-to-stop`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +47,7 @@ pub struct StopAnswer {
     pub is_return_checked: bool,
     /// True if the reasons are only that the command lacks an address, TLS options or the list.
     is_unknown: bool,
-    /// True if a reason may only be that a disk or a probe has not finished yet.
+    /// True if a reason may only be that a disk or a rehearsal has not finished yet.
     pub(super) may_improve: bool,
 }
 
@@ -75,9 +77,7 @@ pub(super) struct Evidence<'e> {
     pub(super) synced: &'e [i64],
     /// The zxid that each member's disk must have reached.
     pub(super) goals: &'e BTreeMap<i64, u64>,
-    /// False if there was no transaction, so that a stalled disk would look up to date.
-    pub(super) has_written: bool,
-    /// A probe that is older than this may have met other certificates.
+    /// A rehearsal that is older than this may have met other certificates.
     pub(super) since_reload: Duration,
 }
 
@@ -119,21 +119,19 @@ impl Evidence<'_> {
 
         // One bad voter can win the election over its old links, so even a spare one counts.
         voters.retain(|id| self.row(*id).is_some_and(|row| row.srvr.mode.is_member()));
-        let dangers = self.find_dangers(&voters);
+        answer.may_improve |= voters.iter().any(|id| self.is_disk_untested(*id));
+        let dangers = self.find_dangers(&voters, stopping);
         if answer.reasons.is_empty() && dangers.is_empty() {
-            answer.reasons = self.find_unreached(&answer.remaining);
-            answer.may_improve = !answer.reasons.is_empty();
+            self.judge_connections(&mut answer);
         }
         answer.is_unknown &= dangers.is_empty();
         answer.reasons.extend(dangers);
 
         answer.unchecked =
             answer.remaining.iter().flat_map(|id| self.find_unchecked(*id)).collect();
-        if !self.has_written {
-            answer.unchecked.push(NO_TRANSACTION.into());
-        }
 
         answer.obstacles = self.find_obstacles(stopping);
+        answer.may_improve |= answer.reasons.is_empty() && self.is_return_pending(stopping);
         answer.is_return_checked = self.row(stopping).is_some_and(|row| row.report.has_checks);
         answer
     }
@@ -191,11 +189,40 @@ impl Evidence<'_> {
             Mode::Leader | Mode::Follower if !has_committed => {
                 Some("is behind: no transaction has committed through it in time".into())
             }
-            Mode::Leader | Mode::Follower => self
-                .is_disk_behind(id)
-                .then(|| "is behind: it does not write its log in time; check its disk".into()),
+            Mode::Leader | Mode::Follower => self.find_disk_fault(id),
             Mode::Observer | Mode::Standalone => Some(format!("runs as {}", row.srvr.mode.name())),
             Mode::NotServing | Mode::Other(_) => Some(format!("does not serve: {error}")),
+        }
+    }
+
+    /// The outcome of a step, unless that is too old.
+    fn current<'s>(&self, step: Option<&'s Step>) -> Option<&'s Outcome> {
+        let is_current = |step: &&Step| {
+            step.outcome == Outcome::Skipped
+                || Duration::from_millis(step.age_ms) <= self.since_reload
+        };
+        step.filter(is_current).map(|step| &step.outcome)
+    }
+
+    fn rehearsal(&self, id: i64) -> Option<&Rehearsal> {
+        self.row(id)?.report.rehearsal.as_ref()
+    }
+
+    fn is_disk_untested(&self, id: i64) -> bool {
+        self.rehearsal(id).is_some_and(|it| self.current(it.disk.as_ref()).is_none())
+    }
+
+    fn find_disk_fault(&self, id: i64) -> Option<String> {
+        if self.is_disk_behind(id) {
+            return Some("is behind: it does not write its log in time; check its disk".into());
+        }
+
+        match self.current(self.rehearsal(id)?.disk.as_ref()) {
+            Some(Outcome::Passed | Outcome::Skipped) => None,
+            Some(Outcome::Failed(cause)) => Some(format!("could not save an epoch: {cause}")),
+            None => {
+                Some("does not complete an fsync in time; check the disk of its dataDir".into())
+            }
         }
     }
 
@@ -208,9 +235,14 @@ impl Evidence<'_> {
     }
 
     /// The findings that endanger `voters`. A connection to another server does not matter to them.
-    fn find_dangers(&self, voters: &BTreeSet<i64>) -> Vec<String> {
+    fn find_dangers(&self, voters: &BTreeSet<i64>, stopping: i64) -> Vec<String> {
+        // A successor that is low on memory would refuse the writes that this leader accepts.
+        let has_room = |row: &Row| row.srvr.mode == Mode::Leader && !row.has(Kind::MemoryLow);
+        let needs_room = self.row(stopping).is_some_and(has_room);
+
         let matters = |finding: &&Finding| {
-            finding.endangers_member() && finding.peer.is_none_or(|peer| voters.contains(&peer))
+            (finding.endangers_member() || needs_room && finding.is(Kind::MemoryLow))
+                && finding.peer.is_none_or(|peer| voters.contains(&peer))
         };
         let of_voter = |id: &i64| {
             let findings = self.row(*id).into_iter().flat_map(|row| row.findings.iter());
@@ -221,24 +253,58 @@ impl Evidence<'_> {
     }
 
     /// Followers need no connection to each other until the next election.
-    fn find_unreached(&self, voters: &[i64]) -> Vec<String> {
-        let probing =
-            voters.iter().filter_map(|id| self.row(*id).filter(|it| it.report.has_checks));
-        let mut reasons = Vec::new();
-
-        for from in probing.clone() {
-            for to in probing.clone().filter_map(|row| row.id).filter(|id| Some(*id) != from.id) {
-                let age = from.report.reached_ms_ago.get(&to).copied().map(Duration::from_millis);
-                if age.is_none_or(|age| age > self.since_reload) {
-                    reasons.push(format!(
-                        "server {} cannot open new connections to the election and quorum ports of \
-                         server {to}; check the firewall and the names",
-                        from.id.unwrap_or_default()
-                    ));
+    fn judge_connections(&self, answer: &mut StopAnswer) {
+        let pairs =
+            answer.remaining.iter().flat_map(|from| answer.remaining.iter().zip(repeat(from)));
+        for (&to, &from) in pairs {
+            let cause = match self.try_connection(from, to) {
+                Connection::Works => continue,
+                Connection::Fails(cause) => cause,
+                Connection::Pending => {
+                    answer.may_improve = true;
+                    "no answer in time"
                 }
-            }
+            };
+            let problem = describe_connection(from, to, cause);
+            answer.reasons.push(format!("{problem}; {CHECK_CONNECTION}"));
         }
-        reasons
+    }
+
+    /// What the rehearsal of `from` shows about `to`. One that cannot be made does not fail;
+    /// [`Self::find_unchecked`] names its member.
+    fn try_connection(&self, from: i64, to: i64) -> Connection<'_> {
+        // During a change without `reconfig`, a member does not dial a voter that it does not list.
+        let mut listed =
+            self.row(from).into_iter().flat_map(|row| row.report.quorums.iter().flatten());
+        let is_needed = from != to && listed.any(|(voter, ..)| *voter == to);
+        let Some(rehearsal) = self.rehearsal(from).filter(|_| is_needed) else {
+            return Connection::Works;
+        };
+
+        match self.current(rehearsal.peers.get(&to)) {
+            Some(Outcome::Skipped) if self.rehearsal(to).is_some() => {
+                Connection::Fails("Apache ZooKeeper or an older release answers in its place")
+            }
+            Some(Outcome::Passed | Outcome::Skipped) => Connection::Works,
+            Some(Outcome::Failed(cause)) => Connection::Fails(cause),
+            None => Connection::Pending,
+        }
+    }
+
+    /// The connections between a member that serves and the other voters that do, in both
+    /// directions.
+    fn connections_of(&self, id: i64) -> impl Iterator<Item = (i64, i64, Connection<'_>)> {
+        let serves =
+            |id| self.row(id).is_some_and(|it| it.srvr.mode.is_member() && !it.is_unasked());
+        let peers = self.rows.iter().filter_map(|row| row.id);
+        let peers = peers.filter(move |peer| serves(id) && serves(*peer));
+
+        let pairs = peers.flat_map(move |peer| [(id, peer), (peer, id)]);
+        pairs.map(|(from, to)| (from, to, self.try_connection(from, to)))
+    }
+
+    fn is_return_pending(&self, stopping: i64) -> bool {
+        self.connections_of(stopping).any(|(.., it)| matches!(it, Connection::Pending))
     }
 
     fn find_unchecked(&self, id: i64) -> Vec<String> {
@@ -249,7 +315,8 @@ impl Evidence<'_> {
             Some(row) if !row.unchecked.is_empty() => {
                 return row.unchecked.iter().map(|it| format!("server {id}: {it}")).collect();
             }
-            Some(row) if row.report.has_checks => return Vec::new(),
+            Some(row) if row.report.rehearsal.is_some() => return Vec::new(),
+            Some(row) if row.report.has_checks => "it runs an older release",
             Some(_) => "it runs Apache ZooKeeper",
         };
         vec![format!("{SUBJECT} of server {id}: {cause}")]
@@ -267,8 +334,30 @@ impl Evidence<'_> {
             obstacles
                 .extend(row.findings.iter().filter(concerns_it).map(|it| it.clone().at(&name)));
         }
+
+        // A refused certificate is a finding already.
+        for (from, to, connection) in self.connections_of(stopping) {
+            if let Connection::Fails(cause) = connection
+                && !obstacles.iter().any(|it| it.is(Kind::PeerTls))
+            {
+                let problem = describe_connection(from, to, cause);
+                obstacles.push(Finding::new(Kind::RehearsalFailed, problem, CHECK_CONNECTION));
+            }
+        }
         obstacles
     }
+}
+
+/// Whether one member could open the connections of an election to another.
+enum Connection<'e> {
+    Works,
+    Fails(&'e str),
+    /// The rehearsal has not ended yet.
+    Pending,
+}
+
+fn describe_connection(from: i64, to: i64, cause: &str) -> String {
+    format!("server {from} cannot open new connections to server {to}: {cause}")
 }
 
 #[cfg(test)]
@@ -278,6 +367,18 @@ mod tests {
     use super::StopVerdict::{No, NotFullyChecked, Unknown, Yes};
     use super::*;
 
+    fn step(outcome: Outcome) -> Step {
+        Step { age_ms: 0, outcome }
+    }
+
+    fn rehearsal(row: &mut Row) -> &mut Rehearsal {
+        row.report.rehearsal.as_mut().unwrap()
+    }
+
+    fn set_peers(row: &mut Row, to: &Step) {
+        rehearsal(row).peers.values_mut().for_each(|step| *step = to.clone());
+    }
+
     /// Sound members with the ids from 1 to `count`.
     fn sound(count: i64) -> Vec<Row> {
         let member = |id| {
@@ -285,7 +386,9 @@ mod tests {
             row.srvr.mode = if id == 1 { Mode::Leader } else { Mode::Follower };
             row.report.has_checks = true;
             row.report.durable_zxid = Some(7);
-            row.report.reached_ms_ago = (1..=count).map(|peer| (peer, 0)).collect();
+            row.report.quorums = vec![(1..=count).map(|voter| (voter, 0, 1)).collect()];
+            let peers = (1..=count).map(|peer| (peer, step(Outcome::Passed))).collect();
+            row.report.rehearsal = Some(Rehearsal { disk: Some(step(Outcome::Passed)), peers });
             row
         };
         (1..=count).map(member).collect()
@@ -299,15 +402,8 @@ mod tests {
     fn judge(rows: &[Row], quorums: &[Quorum], stopping: i64) -> StopAnswer {
         let goals = (1..=9).map(|id| (id, 7)).collect();
         let synced = Vec::from_iter(1..=9);
-        Evidence {
-            rows,
-            quorums,
-            synced: &synced,
-            goals: &goals,
-            has_written: true,
-            since_reload: Duration::ZERO,
-        }
-        .judge(stopping)
+        Evidence { rows, quorums, synced: &synced, goals: &goals, since_reload: Duration::ZERO }
+            .judge(stopping)
     }
 
     #[test]
@@ -329,16 +425,21 @@ mod tests {
     #[test]
     fn each_fault_of_one_member_allows_only_its_own_stop() {
         type Damage = fn(&mut Row);
-        let faults: [(Damage, StopVerdict); 9] = [
+        let faults: [(Damage, StopVerdict); 14] = [
             (|row| row.srvr.mode = Mode::Down, No),
             (|row| row.srvr.mode = Mode::Unknown, Unknown),
             (|row| row.report.durable_zxid = Some(6), No),
-            (|row| row.report.reached_ms_ago.clear(), No),
+            (|row| rehearsal(row).peers.clear(), No),
+            (|row| set_peers(row, &Step { age_ms: 1, outcome: Outcome::Passed }), No),
+            (|row| set_peers(row, &step(Outcome::Failed(String::new()))), No),
+            (|row| set_peers(row, &step(Outcome::Skipped)), No),
+            (|row| rehearsal(row).disk = None, No),
+            (|row| rehearsal(row).disk = Some(step(Outcome::Failed(String::new()))), No),
             (|row| row.findings.push(Finding::new(Kind::DiskFull, "", "")), No),
             (|row| row.findings.push(Finding::new(Kind::DiskLow, "", "")), Yes),
             (|row| row.findings.push(Finding::new(Kind::StoreUnusable, "", "")), Yes),
             (|row| row.findings.push(Finding::new(Kind::VoteDiffers, "", "")), Yes),
-            (|row| row.report.has_checks = false, NotFullyChecked),
+            (|row| row.report.rehearsal = None, NotFullyChecked),
         ];
 
         for (damage, expected) in faults {
@@ -348,6 +449,19 @@ mod tests {
             let verdicts =
                 [1, 2, 3].map(|id| judge(&rows, &[quorum(&[1, 2, 3], "")], id).verdict());
             assert_eq!(verdicts, [expected, expected, Yes]);
+        }
+    }
+
+    #[test]
+    fn low_memory_only_keeps_a_leader_that_has_room() {
+        for (low, expected) in [(0..3, [Yes; 3]), (1..3, [No, Yes, Yes]), (0..1, [Yes; 3])] {
+            let mut rows = sound(3);
+            for row in &mut rows[low] {
+                row.findings.push(Finding::new(Kind::MemoryLow, "", ""));
+            }
+
+            let verdict = |id| judge(&rows, &[quorum(&[1, 2, 3], "")], id).verdict();
+            assert_eq!([1, 2, 3].map(verdict), expected);
         }
     }
 

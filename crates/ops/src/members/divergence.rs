@@ -66,9 +66,13 @@ struct Comparison {
     failure: Option<String>,
 }
 
+fn key_of(row: &Row) -> String {
+    row.address.clone().unwrap_or_default()
+}
+
 impl Divergences {
     fn of(&self, row: &Row) -> Comparison {
-        row.address.as_ref().and_then(|it| self.0.get(it)).cloned().unwrap_or_default()
+        self.0.get(&key_of(row)).cloned().unwrap_or_default()
     }
 
     /// Records the findings in the rows of the members that still serve.
@@ -236,7 +240,7 @@ impl Inspector {
         let mut members: Vec<_> =
             members.filter_map(|it| Some((it, it.server.as_ref()?))).collect();
         members.sort_by_key(|(row, _)| row.srvr.mode != Mode::Leader);
-        let [(reference, address), (second, other), ..] = members[..] else {
+        let [(reference, address), (second, _), ..] = members[..] else {
             return Divergences::default();
         };
         let name = reference.id.map_or_else(|| address.to_string(), |id| format!("server {id}"));
@@ -248,7 +252,7 @@ impl Inspector {
             let finding =
                 Finding::new(Kind::TreeDiffers, format!("{SECOND_LEADER} {name}"), remedy);
             let comparison = Comparison { findings: vec![finding], ..Comparison::default() };
-            return Divergences([(other.to_string(), comparison)].into());
+            return Divergences([(key_of(second), comparison)].into());
         }
 
         let first = self.sample_all(&members).await;
@@ -300,8 +304,8 @@ impl Inspector {
 
         let of_reference =
             Comparison { failure: samples[0].failure.clone(), ..Comparison::default() };
-        let others = (1..members.len()).map(|n| (members[n].1.to_string(), compare(n)));
-        Divergences(others.chain([(address.to_string(), of_reference)]).collect())
+        let others = (1..members.len()).map(|n| (key_of(members[n].0), compare(n)));
+        Divergences(others.chain([(key_of(reference), of_reference)]).collect())
     }
 
     /// Makes the members that are still in doubt compare digests, and returns the newest samples.

@@ -17,6 +17,12 @@ use super::{Answer, HistoryStart, Inspector, Members, Mode, Srvr, WordError};
 
 const NOT_ZOOKEEPER: &str = "the response is not ZooKeeper's";
 
+const DOWN: &str =
+    "the server is down or cannot be reached; start it, or check its address and the firewall";
+
+const SILENT: &str =
+    "the server accepts connections, but is paused or overloaded; check its machine and its log";
+
 const UNCONFIRMED: &str = "whether the server at this guessed port is that member: it has not \
     named its id; name all members with --server";
 
@@ -151,7 +157,10 @@ impl Inspector {
             row.error = Some(format!("its client port is unknown; {}", self.address_advice()));
             return row;
         };
-        row.address = Some(server.to_string());
+
+        // The files of a server that is not a member may no longer name its client port.
+        row.address =
+            Some(if server.port == 0 { "local socket".into() } else { server.to_string() });
 
         match self.srvr(server).await {
             Ok(srvr) if srvr.mode != Mode::Unknown => row.srvr = srvr,
@@ -182,12 +191,14 @@ impl Inspector {
         };
 
         match self.ask(server, question).await {
-            Ok(Answer::Report(srvr, _))
-                if row.srvr.mode.is_serving() && !srvr.mode.is_serving() =>
-            {
-                row.unchecked.push(describe_unanswered(subject, &WordError::NotServing));
+            Ok(Answer::Report(srvr, report)) => {
+                // It has lost its quorum between the two questions.
+                if row.srvr.mode.is_serving() && !srvr.mode.is_serving() {
+                    row.srvr = srvr;
+                    row.error = Some(WordError::NotServing.to_string());
+                }
+                row.set_report(report);
             }
-            Ok(Answer::Report(_, report)) => row.set_report(report),
             Ok(Answer::NotOffered) => {}
             Err(error) => row.unchecked.push(describe_unanswered(subject, &error)),
         }
@@ -201,6 +212,8 @@ impl Inspector {
             {
                 format!("{error}; this port is a guess; {}", self.address_advice())
             }
+            WordError::Unreachable(_) => format!("{error}; {DOWN}"),
+            WordError::Silent(_) => format!("{error}; {SILENT}"),
             _ => error.to_string(),
         });
         row.failure = Some(error);

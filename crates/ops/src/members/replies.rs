@@ -67,11 +67,25 @@ impl Srvr {
 pub struct Mntr(pub(super) String);
 
 impl Mntr {
-    /// Returns the value of a metric.
-    pub fn get<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
+    /// Returns the value of a metric that counts something.
+    #[must_use]
+    pub fn get(&self, name: &str) -> Option<u64> {
         let value = self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('\t'))?;
-        // With a Prometheus provider, Java prints a count with a fraction.
-        value.trim_end_matches(".0").parse().ok()
+
+        // With a Prometheus provider, Java prints a double, such as `46.0` or `1.3E7`.
+        let double = || value.parse().ok().filter(|it: &f64| it.is_finite() && *it >= 0.0);
+        value.parse().ok().or_else(|| double().and_then(|it| format!("{it:.0}").parse().ok()))
+    }
+
+    /// Returns the number and the sum of a summary's samples. A Prometheus provider has other names
+    /// for them.
+    #[must_use]
+    pub fn summary(&self, name: &str) -> Option<(u64, u64)> {
+        let get = |prefix, suffix| {
+            self.get(&format!("zk_{prefix}_{name}"))
+                .or_else(|| self.get(&format!("zk_{name}_{suffix}")))
+        };
+        get("cnt", "count").zip(get("sum", "sum"))
     }
 }
 
@@ -88,4 +102,23 @@ fn serialize_zxid<S: Serializer>(zxid: &Option<u64>, serializer: S) -> Result<S:
 pub fn parse_release(version: &str) -> Option<[u32; 3]> {
     let numbers = version.split(['.', '-', ',']).map_while(|it| it.parse().ok());
     numbers.collect::<Vec<u32>>().first_chunk().copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mntr_is_read_in_the_form_of_either_provider() {
+        for lines in [
+            "zk_size\t13000000\nzk_cnt_fsynctime\t46\nzk_sum_fsynctime\t7\n",
+            "zk_size\t1.3E7\nzk_fsynctime_count\t46.0\nzk_fsynctime_sum\t7.0\nzk_other\tNaN\n",
+        ] {
+            let mntr = Mntr(lines.into());
+
+            assert_eq!(mntr.get("zk_size"), Some(13_000_000));
+            assert_eq!(mntr.summary("fsynctime"), Some((46, 7)));
+            assert_eq!(mntr.get("zk_other"), None);
+        }
+    }
 }

@@ -24,11 +24,12 @@ impl Inspector {
             Some(row.report.followers.len() + row.report.observers.len())
         } else {
             let mntr = self.mntr(server).await.ok();
-            mntr.and_then(|mntr| match row.srvr.mode {
+            let count = mntr.and_then(|mntr| match row.srvr.mode {
                 // Before 3.6, the second name counted all learners.
                 Mode::Leader => mntr.get("zk_learners").or_else(|| mntr.get("zk_followers")),
                 _ => mntr.get("zk_synced_observers"),
-            })
+            });
+            count.and_then(|count| usize::try_from(count).ok())
         };
         Roster { members: self.read_list(server).await, learners }
     }

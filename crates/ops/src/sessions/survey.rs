@@ -181,13 +181,14 @@ impl Surveyor {
 
     /// Returns the session on a member. Java would log the request as an error, so it gets none.
     pub(super) fn link(&self, member: &Row) -> Result<Link, LinkError> {
-        let (Some(address), None) = (&member.address, &member.error) else {
+        let (Some(server), None) = (&member.server, &member.error) else {
             return Err(LinkError::Unavailable(member.error.clone().unwrap_or_default()));
         };
         if !member.srvr.version.as_ref().is_some_and(|version| version.contains("rookeeper")) {
             return Err(LinkError::Java);
         }
 
+        let address = &server.to_string();
         let mut links = self.links.borrow_mut();
         let timeout = self.inspector.timeout;
         if let Some(link) = links.get(address).filter(|it| !it.client.status().state.is_terminal())

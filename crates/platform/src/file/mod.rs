@@ -238,8 +238,8 @@ pub fn used_bytes(metadata: &Metadata) -> u64 {
 pub fn free_and_total_bytes(dir: &Path) -> Option<[u64; 2]> {
     let space = cfg_select! {
         unix => rustix::fs::statvfs(dir).map(|it| {
-            // Free blocks are of no use without an inode for a new file.
-            let lacks_inodes = it.f_files > 0 && it.f_favail == 0;
+            // Free blocks are of no use without inodes for the next snapshot, log and side files.
+            let lacks_inodes = it.f_files > 0 && it.f_favail < 8;
             let free = if lacks_inodes { 0 } else { it.f_bavail };
             [free, it.f_blocks].map(|blocks| blocks.saturating_mul(it.f_frsize))
         }),
@@ -268,6 +268,17 @@ pub fn check_writable(dir: &Path) -> io::Result<()> {
 /// Returns the reason why not.
 pub fn check_room(dir: &Path, bytes: usize) -> io::Result<()> {
     write_all_at(&tempfile::tempfile_in(dir)?, &vec![0; bytes], 0)
+}
+
+/// Checks that a new file in a directory can be made durable, with one that has no name there.
+///
+/// # Errors
+/// Returns the reason why not.
+pub fn check_durable(dir: &Path) -> io::Result<()> {
+    let file = tempfile::tempfile_in(dir)?;
+    write_all_at(&file, b"0", 0)?;
+    sync_data(&file)?;
+    sync_dir(dir)
 }
 
 /// The user who owns a file; 0 on Windows.

@@ -7,6 +7,7 @@ use command::Suggestion;
 use config::ServerConfig;
 use formats::finding::{Finding, Kind};
 use server::{DataDirectory, DryRun, Origin, Progress, ServerError, has_quorum_without_me};
+use storage::Case;
 
 use super::differences;
 use super::report::Check;
@@ -43,6 +44,16 @@ pub(super) fn describe(config: &ServerConfig, data: &DryRun) -> Check {
     check.facts.extend(data.ensemble_id.map(|id| format!("ensemble id {id}")));
     check.facts.extend(config.snapshots.snap_count.and_then(|it| describe_snap_count(it, *znodes)));
     check
+}
+
+/// Replaces the advice for an empty member, once the others are known to have a quorum. A restore
+/// or a new database would only compete with their data.
+pub(super) fn advise_joining(check: &mut Check) {
+    let is_empty = |finding: &&mut Finding| finding.problem.contains(Case::Unformatted.what());
+    for finding in check.findings.iter_mut().filter(is_empty) {
+        finding.remedy =
+            "start this member; the others have a quorum, and it gets their data".into();
+    }
 }
 
 fn check_ports(in_use: &[String]) -> Option<Finding> {

@@ -50,11 +50,13 @@ pub(super) struct EnsembleCheck {
     pub(super) has_java: bool,
     /// The newest release that a Java member runs.
     pub(super) java_release: Option<Release>,
+    /// True if another member serves, which shows that there is a quorum.
+    pub(super) others_serve: bool,
 }
 
 impl EnsembleCheck {
     pub(super) fn empty(check: Check) -> Self {
-        EnsembleCheck { check, has_java: false, java_release: None }
+        EnsembleCheck { check, has_java: false, java_release: None, others_serve: false }
     }
 
     /// Judges the members for server `id`. `found` shows equal trees only if `has_digests`.
@@ -63,6 +65,7 @@ impl EnsembleCheck {
             check: Check::new("ensemble", "ensemble"),
             has_java: rows.iter().any(|row| row.srvr.version.is_some() && !row.srvr.is_rookeeper()),
             java_release: rows.iter().filter_map(java_release).max(),
+            others_serve: rows.iter().any(|row| row.id != Some(id) && row.srvr.mode.is_member()),
         };
         rows.iter().for_each(|row| result.add_member(row, row.id == Some(id)));
         result.add_trees(rows, |row| has_digests && found.is_equal(row));

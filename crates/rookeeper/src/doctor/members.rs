@@ -6,7 +6,7 @@ use cli::common::connection::ConnectionOptions;
 use cli::common::local::connect_to_member;
 use cli::common::runtime::block_on;
 use command::CommandResult;
-use config::ServerConfig;
+use config::{Ensemble, ServerConfig};
 use formats::finding::{Finding, Kind};
 use ops::members::{Inspector, Members, Probe, Row};
 use rookeeper_client::Server;
@@ -40,6 +40,9 @@ pub(super) fn check_members(
         rows.iter_mut().for_each(|row| drop_known(row, known, Some(ensemble.my_id)));
         let mut result = EnsembleCheck::new(&rows, &found, ensemble.my_id, config.features.digest);
 
+        let peers = select_peers(config, ensemble, &rows);
+        result.check.findings.extend(server::check_joining(config, &peers).await);
+
         if ensemble.strict_membership {
             let members = list.lines().filter_map(|line| line.parse().ok()).collect();
             let own = OwnServer { id: ensemble.my_id, members, has_data: data.zxid.0 > 0 };
@@ -47,6 +50,18 @@ pub(super) fn check_members(
         }
         Ok(result)
     })
+}
+
+/// The serving voters with which the configuration is tried. Apache ZooKeeper logs the end of such
+/// a connection as a warning, so a legacy server is tried only for TLS or SASL.
+fn select_peers(config: &ServerConfig, ensemble: &Ensemble, rows: &[Row]) -> Vec<i64> {
+    let is_secured = config.tls.quorum.is_some() || ensemble.sasl.is_some();
+    let is_tried =
+        |row: &&Row| row.srvr.mode.is_member() && (is_secured || row.report.rehearsal.is_some());
+
+    let voters = ensemble.membership.committed.quorum.voters().map(|voter| voter.0);
+    let others = voters.filter(|id| *id != ensemble.my_id);
+    others.filter(|id| rows.iter().filter(is_tried).any(|row| row.id == Some(*id))).collect()
 }
 
 async fn check_unlisted(inspector: &Inspector, own: &OwnServer, rows: &[Row]) -> Vec<Finding> {

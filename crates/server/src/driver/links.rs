@@ -17,8 +17,8 @@ use tokio::sync::watch;
 use crate::driver::admission::AdmissionState;
 use crate::driver::jobs::{BackgroundJob, JobQueue};
 use crate::driver::membership::{MembershipView, log_awaited_quorum, log_pending};
-use crate::driver::probes::PeerProbes;
 use crate::driver::quorum_metrics::Transfers;
+use crate::driver::rehearsals::Rehearsals;
 use crate::driver::{Event, Message};
 use crate::memory::MemoryBudget;
 use crate::net::link::Link;
@@ -46,7 +46,7 @@ pub(crate) struct PeerLinks {
     pub(crate) transfer: Arc<tokio::sync::Mutex<u64>>,
     pub(crate) diffs: Transfers,
     pub(crate) snaps: Transfers,
-    pub(crate) probes: PeerProbes,
+    pub(crate) rehearsals: Rehearsals,
     pub(crate) admission: AdmissionState,
 }
 
@@ -74,7 +74,7 @@ impl PeerLinks {
             transfer: Arc::default(),
             diffs: Transfers::default(),
             snaps: Transfers::default(),
-            probes: PeerProbes::default(),
+            rehearsals: Rehearsals::default(),
             admission: AdmissionState::default(),
         }
     }

@@ -11,7 +11,7 @@
 //! # Modules
 //! - `combining`: the rules by which threads hand over the lock.
 //! - `shell`, `monitor`: carry out the core's effects, and record its reports.
-//! - `links`, `membership`, `probes`, `jobs`: the links to other members, and their background work.
+//! - `links`, `membership`, `rehearsals`, `jobs`: the links to other members, and their tasks' work.
 //! - `admission`: the refusals of other servers, and of this one.
 //! - `log_queue`, `flush_queue`, `restore`: pass work and results to other threads.
 //! - `timer`, `eviction`, `compactor`: the ticks, and the checks of memory.
@@ -32,8 +32,8 @@ pub(crate) mod links;
 pub(crate) mod log_queue;
 pub(crate) mod membership;
 mod monitor;
-pub(crate) mod probes;
 mod quorum_metrics;
+pub(crate) mod rehearsals;
 mod restore;
 mod sessions;
 mod shell;

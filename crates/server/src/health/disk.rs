@@ -136,7 +136,7 @@ fn judge_space(
     // This figure changes only when the free space has halved, and the log gets a line each time.
     let free_mib = ((space.free_bytes >> 20) + 1).next_power_of_two();
     let problem = match space.free_bytes {
-        0 => format!("disk space low: {} has no free block, or no free inode", dir.display()),
+        0 => format!("disk space low: {} has run out of blocks or inodes", dir.display()),
         _ => format!("disk space low: {} has less than {free_mib} MiB free", dir.display()),
     };
     Some(match is_full {

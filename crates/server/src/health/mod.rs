@@ -10,7 +10,7 @@
 //! # Modules
 //! - `certificates`, `disk`, `counters`: the checks that `doctor` shares.
 //! - `state`: what the core and the other threads already know, as findings.
-//! - `peers`: what the probes of the other voters have shown.
+//! - `peers`: what the rehearsals with the other voters have shown.
 //! - `monitor`: the thread that repeats the checks, and logs each change.
 
 pub mod certificates;

@@ -1,15 +1,14 @@
 //! Whether the other voters would accept this member at the next election.
 //!
-//! Open links survive a bad certificate, so only a new handshake shows the truth. Java voters are
-//! not probed, because they log a connection without a greeting as an error. For them, this
-//! member's own trust store stands in.
+//! Open links survive a bad certificate, so only a new handshake shows the truth. A rehearsal
+//! skips Apache ZooKeeper and release 0.4.0. For them, this member's own trust store stands in.
 
 use formats::finding::{Finding, Kind};
+use formats::rehearsal::Outcome;
 use tokio::sync::watch;
 
 use super::certificates::{check_dialing_usage, find_own_refusal};
 use crate::driver::links::PeerLinks;
-use crate::driver::probes::Outcome;
 use crate::net::tls::peers::PeerTls;
 
 const REMEDY: &str = "each member needs a certificate from a CA that all members trust, with \
@@ -56,27 +55,25 @@ pub(super) fn check(links: &PeerLinks, tls: &PeerTls, own_trust: &OwnTrust) -> V
     }
 
     let view = links.view();
-    let mut java_voters = Vec::new();
-    for (peer, probe) in links.probes.results().into_iter().filter(|it| view.is_voter(it.0)) {
-        match probe.outcome {
-            Outcome::Refused(cause) => {
-                let problem = format!(
-                    "the next election would fail with server {}, as a new connection does: {cause}",
-                    peer.0
-                );
-                let finding = Finding::new(Kind::PeerTls, problem, REMEDY);
-                findings.push(Finding { peer: Some(peer.0), ..finding });
-            }
-            Outcome::Java => java_voters.push(format!("server {}", peer.0)),
-            Outcome::Reached | Outcome::Unreachable => {}
+    let mut skipped = Vec::new();
+    for (peer, result) in links.rehearsals.of_peers().into_iter().filter(|it| view.is_voter(it.0)) {
+        if let Some(cause) = result.tls_refusal {
+            let problem = format!(
+                "the next election would fail with server {}, as a new connection does: {cause}",
+                peer.0
+            );
+            let finding = Finding::new(Kind::PeerTls, problem, REMEDY);
+            findings.push(Finding { peer: Some(peer.0), ..finding });
+        } else if result.outcome == Outcome::Skipped {
+            skipped.push(format!("server {}", peer.0));
         }
     }
 
-    if !java_voters.is_empty() {
+    if !skipped.is_empty() {
         let subject = format!(
-            "a new TLS connection to {}; Apache ZooKeeper is not probed, so the certificate was \
-             checked only against this member's trust store",
-            java_voters.join(" and ")
+            "a new TLS connection to {}; Apache ZooKeeper and older releases are not probed, so \
+             the certificate was checked only against this member's trust store",
+            skipped.join(" and ")
         );
         findings.push(Finding::unchecked(subject, ""));
         findings.extend(own_trust.finding.clone());

@@ -204,7 +204,7 @@ impl MemberPorts {
         if has_shared && !is_elected {
             self.set.close_unwanted(PortKind::Quorum, wanted).await;
         }
-        self.set.acceptors.peers.set_holds_shared_port(has_shared && is_elected);
+        self.set.acceptors.peers.set_shared_port(has_shared, is_elected);
     }
 }
 

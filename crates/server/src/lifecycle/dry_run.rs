@@ -28,6 +28,11 @@ use crate::net::tls::ServerTls;
 /// What a start writes at the least: a watermark, and the beginning of a log.
 const START_BYTES: usize = 16 << 10;
 
+/// What a write looks like while it is in progress. These are leftovers only once the server has
+/// stopped.
+const IN_PROGRESS: [Case; 5] =
+    [Case::Unfinished, Case::TornTail, Case::DataBehindEnd, Case::LogHeaderShort, Case::LogBlank];
+
 /// The state that a server would recover from a data directory.
 #[derive(Clone, Debug)]
 pub struct DryRun {
@@ -108,8 +113,8 @@ impl DryRun {
         let tree = &recovered.tree;
         let is_in_use = DataDirectory::is_in_use(&config.dirs.options());
 
-        // An unfinished snapshot is no leftover while its server runs.
-        let found = recovered.warnings().filter(|it| it.case != Case::Unfinished || !is_in_use);
+        let found =
+            recovered.warnings().filter(|it| !(is_in_use && IN_PROGRESS.contains(&it.case)));
 
         // A standalone server reads neither file, so an unreadable one does not stop it.
         let is_member = config.ensemble.is_some();

@@ -66,6 +66,17 @@ impl PeerAuth {
         self.sasl.as_ref().is_some_and(|sasl| sasl.is_required)
     }
 
+    /// `quorum.auth.learnerRequireSasl`.
+    pub(super) fn logs_in(&self) -> bool {
+        self.initiators.is_some()
+    }
+
+    /// False if a login to the member on `host` would first have to ask the KDC.
+    pub(super) fn can_log_in_at_once(&self, host: &str) -> bool {
+        let login = self.sasl.as_ref().zip(self.initiators.as_ref());
+        login.is_none_or(|(sasl, it)| it.is_ready(&sasl.principal_of(unbracketed(host))))
+    }
+
     /// Authenticates an inbound connection, if the peer begins an exchange or one is required.
     pub(super) async fn accept(
         &self,

@@ -101,20 +101,21 @@ impl LinkContext {
             links.admission.record_asked(peer);
         }
     }
-
-    fn probe_if_refused(&self, peer: ServerId, error: &io::Error) {
-        if let Some(links) =
-            self.driver.links.as_ref().filter(|_| error.kind() == io::ErrorKind::InvalidData)
-        {
-            links.probes.enable(peer);
-        }
-    }
 }
 
 /// True if the sender of the vote has data, or may have once it has loaded its files.
 pub(super) fn claims_data(vote: &ElectionNotification) -> bool {
-    let report = vote.identity.as_deref().and_then(|text| text.parse::<IdentityReport>().ok());
-    vote.zxid > Zxid::ZERO || report.is_some_and(|it| it.has_data || it.is_loading)
+    vote.zxid > Zxid::ZERO || report_in(vote).is_some_and(|it| it.has_data || it.is_loading)
+}
+
+/// True if the sender runs Apache ZooKeeper or release 0.4.0. A server that is loading its files
+/// shows that only with its next vote.
+fn is_from_legacy_server(vote: &ElectionNotification) -> bool {
+    report_in(vote).is_none_or(|it| !it.knows_secret && !it.is_loading)
+}
+
+fn report_in(vote: &ElectionNotification) -> Option<IdentityReport> {
+    vote.identity.as_deref()?.parse().ok()
 }
 
 /// The last failure of a connection with one peer that was logged. A vote from the peer clears it.
@@ -308,7 +309,6 @@ impl ElectionLink {
                 }
             }
             Err(error) => {
-                self.context.probe_if_refused(self.peer, &error);
                 let why = error.to_string();
                 if self.unreachable.as_ref() != Some(&why) {
                     let address = describe(&endpoints);
@@ -345,7 +345,6 @@ impl ElectionLink {
                     // A proxy in front of a dead peer closes it too.
                     self.context.record_asked(self.peer);
                     self.failure.log(self.peer, &error);
-                    self.context.probe_if_refused(self.peer, &error);
                     return None;
                 },
             }
@@ -389,10 +388,7 @@ impl ElectionLink {
         let waiting = self.rival.take();
         match ended {
             Ok(next) => return next,
-            Err(error) => {
-                self.failure.log(self.peer, &error);
-                self.context.probe_if_refused(self.peer, &error);
-            }
+            Err(error) => self.failure.log(self.peer, &error),
         }
 
         if let Some(call) = waiting {
@@ -540,8 +536,7 @@ impl ElectionLink {
                 Ok(message) => {
                     self.failure.0.take();
                     if let Some(links) = &self.context.driver.links {
-                        // Only Rookeeper appends an identity to its votes.
-                        links.probes.record_vote(self.peer, message.identity.is_none());
+                        links.rehearsals.record_vote(self.peer, is_from_legacy_server(&message));
                     }
 
                     self.context.gate.record_vote(self.peer, &message);

@@ -21,7 +21,7 @@ use wire::{ElectionGreeting, Inquiry};
 use super::directory::Directory;
 use super::election_link::{ElectionLink, Inbound, LinkContext};
 use super::inquiry;
-use super::probe::probe_forever;
+use super::rehearsal::rehearse_forever;
 use super::rival::identify;
 use super::setup::{UNLISTED_MAX, too_many_unlisted};
 use super::visitor::Visitor;
@@ -103,19 +103,19 @@ impl ElectionPort {
         let mut link =
             ElectionLink::new(self.context.clone(), peer, links.subscribe_votes(peer), inbound);
         spawn_local(async move {
-            let LinkContext { driver, directory, .. } = &*port.context;
+            let LinkContext { driver, gate, .. } = &*port.context;
             let Some(links) = &driver.links else { return };
             tokio::select! {
                 // Send the last vote, which announces that this server abstains, before stopping.
                 biased;
                 () = link.run() => {}
                 () = closing(&mut stage) => {}
-                () = probe_forever(directory, &links.probes, peer) => {}
+                () = rehearse_forever(gate, &links.rehearsals, peer) => {}
             }
 
             port.peers.borrow_mut().remove(&peer);
             links.unsubscribe_votes(peer);
-            links.probes.forget(peer);
+            links.rehearsals.forget(peer);
         });
     }
 
@@ -123,12 +123,7 @@ impl ElectionPort {
     /// peer that opened it, or of a visitor.
     pub(super) async fn admit(self: Rc<Self>, transport: Transport) -> io::Result<()> {
         let LinkContext { directory, auth, gate, visitors, me, driver, .. } = &*self.context;
-        let (greeting, mut rest) = read_greeting(&transport).await.inspect_err(|error| {
-            // A whole handshake without a greeting is another member's probe.
-            let is_probe =
-                error.kind() == io::ErrorKind::UnexpectedEof && transport.tls().is_some();
-            driver.links.iter().filter(|_| is_probe).for_each(|links| links.probes.probe_back());
-        })?;
+        let (greeting, mut rest) = read_greeting(&transport).await?;
 
         let initiator = greeting.server;
         let is_request = initiator < *me;
@@ -150,7 +145,11 @@ impl ElectionPort {
         }
 
         if Inquiry::is_asker(initiator) {
-            return inquiry::answer(transport, gate.fingerprint()).await;
+            let asks_back = inquiry::read_question(&transport, rest).await?;
+            if let Some(links) = driver.links.as_ref().filter(|_| asks_back) {
+                links.rehearsals.request();
+            }
+            return inquiry::answer(&transport, gate.responder()).await;
         }
         if initiator == *me {
             let reason = format!("its myid is {}, like this server's", initiator.0);

@@ -4,7 +4,7 @@
 //! # Invariant
 //! A caller with the secret, or at a known address of its line, is admitted without any I/O.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -15,7 +15,7 @@ use base::{ServerId, Zxid};
 use engine::{Applicant, Ground, Line};
 use node::zab::{MemberAddress, QuorumConfig};
 use tokio::time::timeout;
-use wire::{ElectionNotification, Fingerprint, InquiryAnswer, Pass, PeerRefusal, Secret};
+use wire::{ElectionNotification, InquiryAnswer, Pass, PeerRefusal, Responder, Secret};
 
 use super::auth::PeerAuth;
 use super::directory::Directory;
@@ -43,7 +43,9 @@ pub(super) struct Claim {
 pub(super) struct Gate {
     driver: Arc<Driver>,
     directory: Rc<Directory>,
-    inquirer: Inquirer,
+    pub(super) inquirer: Inquirer,
+    /// As in [`Responder`].
+    pub(super) shares_quorum_port: Cell<bool>,
     me: ServerId,
     /// Random for this process.
     process_key: Secret,
@@ -69,6 +71,7 @@ impl Gate {
         Gate {
             driver,
             inquirer: Inquirer::new(directory.clone(), auth, me, ensemble.multi_address),
+            shares_quorum_port: Cell::new(false),
             directory,
             me,
             process_key,
@@ -87,8 +90,17 @@ impl Gate {
     }
 
     /// This process's answer to an inquiry.
-    pub(super) fn fingerprint(&self) -> Fingerprint {
-        Pass::new(&self.process_key, false).fingerprint()
+    pub(super) fn responder(&self) -> Responder {
+        let identity =
+            self.driver.links.as_ref().and_then(|it| it.identity.lock().as_ref()?.identity);
+        Responder {
+            fingerprint: Pass::new(&self.process_key, false).fingerprint(),
+            server: self.me,
+            ensemble: identity.filter(|it| it.is_committed).map(|it| it.id.0),
+            shares_quorum_port: self.shares_quorum_port.get(),
+            dials_tls: self.directory.tls.dialing().is_some(),
+            logs_in: self.inquirer.auth.logs_in(),
+        }
     }
 
     /// Records the members, so that a removed one can still be recognized.

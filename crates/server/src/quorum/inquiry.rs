@@ -1,4 +1,5 @@
-//! Reaches a server at the address of its line, and learns who answers there.
+//! Reaches a server at the address of its line, and learns who answers there. Admission and
+//! rehearsals both ask that.
 //!
 //! # Invariant
 //! An inquiry replaces no link, counts in no election and raises no epoch, whichever release
@@ -14,9 +15,9 @@ use base::ServerId;
 use bytes::BytesMut;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
-use wire::{Fingerprint, Frames, Inquiry, InquiryAnswer, Limits, NOTIFICATION_BYTES_MAX};
+use wire::{Frames, Inquiry, InquiryAnswer, Limits, NOTIFICATION_BYTES_MAX, Responder};
 
-use super::auth::PeerAuth;
+use super::auth::{PeerAuth, reject_unexpected_sasl};
 use super::directory::Directory;
 use super::election_link::dial_and_greet;
 use crate::config::MultiAddress;
@@ -30,8 +31,8 @@ const INQUIRY_TIMEOUT: Duration = Duration::from_secs(3);
 type LastInquiry = Mutex<Option<(Instant, Option<InquiryAnswer>)>>;
 
 pub(super) struct Inquirer {
-    directory: Rc<Directory>,
-    auth: Rc<PeerAuth>,
+    pub(super) directory: Rc<Directory>,
+    pub(super) auth: Rc<PeerAuth>,
     me: ServerId,
     multi_address: MultiAddress,
     /// The servers about which a task is asking.
@@ -65,38 +66,74 @@ impl Inquirer {
             return answer;
         }
 
-        let answer = timeout(INQUIRY_TIMEOUT, self.exchange(at)).await.ok().and_then(Result::ok);
+        let answer = timeout(INQUIRY_TIMEOUT, self.ask_election_port(at, false)).await;
+        let answer = answer.ok().and_then(Result::ok);
         *last = Some((Instant::now(), answer));
         answer
     }
 
-    async fn exchange(&self, at: &[Endpoint]) -> io::Result<InquiryAnswer> {
+    /// Makes one inquiry. With `asks_back`, the server rehearses in return. The caller limits the
+    /// time.
+    pub(super) async fn ask_election_port(
+        &self,
+        at: &[Endpoint],
+        asks_back: bool,
+    ) -> io::Result<InquiryAnswer> {
         let Inquirer { directory, auth, me, multi_address, .. } = self;
-        let ((transport, mut received), _) =
+        let ((transport, received), _) =
             dial_and_greet(directory, auth, Inquiry::id_of(*me), *multi_address, at).await?;
 
         let mut question = Vec::new();
-        Inquiry::write(&mut question);
-        transport.write_all(question).await?;
+        Inquiry::write(asks_back, &mut question);
+        exchange(&transport, question, received).await
+    }
 
-        // An open port proves nothing, because a proxy accepts connections for a dead server too.
-        loop {
-            let mut frames = Frames::new(&received, Limits::new(NOTIFICATION_BYTES_MAX, 0));
-            if let Some(payload) = frames.next_frame().map_err(io::Error::other)? {
-                return InquiryAnswer::read(payload).ok_or(io::ErrorKind::InvalidData.into());
-            }
-            transport.read_more(&mut received).await?;
-        }
+    /// Asks a server that has answered at its election port. The caller limits the time.
+    pub(super) async fn ask_quorum_port(&self, at: &[Endpoint]) -> io::Result<InquiryAnswer> {
+        let (transport, endpoint) = self.directory.dial(at).await?;
+        let received = self.auth.initiate(&transport, endpoint.host.name()).await?;
+
+        let mut question = Vec::new();
+        Inquiry::write_packet(&mut question);
+        exchange(&transport, question, received).await
     }
 }
 
-/// Answers an inquiry whose greeting has been read. The listener limits the time.
-pub(super) async fn answer(transport: Transport, fingerprint: Fingerprint) -> io::Result<()> {
-    let mut frame = Vec::new();
-    InquiryAnswer::write(fingerprint, &mut frame);
-    transport.write_all(frame).await?;
+/// An open port proves nothing, because a proxy accepts connections for a dead server too.
+async fn exchange(
+    transport: &Transport,
+    question: Vec<u8>,
+    received: BytesMut,
+) -> io::Result<InquiryAnswer> {
+    transport.write_all(question).await?;
+    let answer = read_frame(transport, received, InquiryAnswer::read).await?;
+    answer.ok_or_else(|| io::Error::other("the answer is not that of a member"))
+}
 
-    // Closing before the question is read would reset the connection, and could lose the answer.
-    while transport.read_more(&mut BytesMut::new()).await.is_ok() {}
-    Ok(())
+/// Reads the question that follows an asker's greeting. Returns true if it asks back. The listener
+/// limits the time.
+pub(super) async fn read_question(transport: &Transport, received: BytesMut) -> io::Result<bool> {
+    read_frame(transport, received, Inquiry::asks_back).await
+}
+
+/// Answers an inquiry. Its question must have been read, or the close would reset the connection.
+pub(super) async fn answer(transport: &Transport, responder: Responder) -> io::Result<()> {
+    let mut frame = Vec::new();
+    responder.write(&mut frame);
+    transport.write_all(frame).await
+}
+
+async fn read_frame<T>(
+    transport: &Transport,
+    mut received: BytesMut,
+    parse: fn(&[u8]) -> T,
+) -> io::Result<T> {
+    loop {
+        reject_unexpected_sasl(&received)?;
+        let mut frames = Frames::new(&received, Limits::new(NOTIFICATION_BYTES_MAX, 0));
+        if let Some(payload) = frames.next_frame().map_err(io::Error::other)? {
+            return Ok(parse(payload));
+        }
+        transport.read_more(&mut received).await?;
+    }
 }

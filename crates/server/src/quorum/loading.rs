@@ -13,7 +13,7 @@ use bytes::BytesMut;
 use node::zab::{IdentityReport, Notification, State, Vote};
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, LocalSet, spawn_local};
-use wire::{Inquiry, Pass};
+use wire::{Inquiry, Pass, Responder};
 
 use super::auth::PeerAuth;
 use super::directory::Directory;
@@ -88,7 +88,9 @@ impl Announcer {
         let (greeting, mut rest) = read_greeting(&transport).await?;
         self.auth.accept_after_greeting(&transport, &mut rest).await?;
         if Inquiry::is_asker(greeting.server) {
-            return inquiry::answer(transport, self.pass.fingerprint()).await;
+            inquiry::read_question(&transport, rest).await?;
+            let responder = Responder::new(self.pass.fingerprint(), self.ensemble.me());
+            return inquiry::answer(&transport, responder).await;
         }
 
         // A server with a lower id only asks to be called.

@@ -1,5 +1,5 @@
 //! The I/O that only an ensemble member needs: the election, quorum and observer master ports,
-//! admission, learner synchronization, and the oracle file.
+//! admission, rehearsals, learner synchronization, and the oracle file.
 
 mod auth;
 mod directory;
@@ -8,12 +8,13 @@ mod election_port;
 mod gate;
 mod inquiry;
 mod invalid_membership;
+mod joining;
 mod keepalive;
 mod loading;
 mod master_port;
 mod oracle;
-mod probe;
 mod quorum_port;
+mod rehearsal;
 mod rival;
 mod setup;
 mod shared_port;
@@ -22,6 +23,7 @@ mod sync;
 mod tickets;
 mod visitor;
 
+pub use joining::check_joining;
 pub(crate) use loading::announce_loading;
 pub use setup::has_quorum_without_me;
 pub(crate) use setup::{

@@ -18,12 +18,13 @@ use node::{ForwardedRequest, PeerInput, PeerMessage, WrongProtocol};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use wire::{
-    DecodeError, LearnerInfo, Limits, PacketKind, Packets, Pass, PeerRefusal, QuorumPacket,
+    DecodeError, Inquiry, LearnerInfo, Limits, PacketKind, Packets, Pass, PeerRefusal, QuorumPacket,
 };
 
 use super::auth::{PeerAuth, reject_unexpected_sasl};
 use super::directory::{Directory, describe};
 use super::gate::{Claim, Gate};
+use super::inquiry;
 use super::setup::{UNLISTED_MAX, too_many_unlisted};
 use super::snapshot::{REPORT_INTERVAL, SnapshotReceiver};
 use super::sync::SyncSource;
@@ -210,7 +211,9 @@ pub(super) async fn admit_learner(
     transport: Transport,
     role: PeerRole,
 ) -> io::Result<()> {
-    let (link, message, remainder) = read_handshake(&quorum, transport, role).await?;
+    let Some((link, message, remainder)) = read_handshake(&quorum, transport, role).await? else {
+        return Ok(());
+    };
     if !quorum.directory.is_listed(link.peer) {
         tracing::info!(
             server = link.peer.0,
@@ -228,11 +231,12 @@ pub(super) async fn admit_learner(
 }
 
 /// Returns a learner's link, its FOLLOWERINFO or OBSERVERINFO, and the bytes received after that.
+/// Returns `None` after it has answered an inquiry.
 async fn read_handshake(
     quorum: &QuorumContext,
     transport: Transport,
     role: PeerRole,
-) -> io::Result<(Arc<Link>, PeerMessage, BytesMut)> {
+) -> io::Result<Option<(Arc<Link>, PeerMessage, BytesMut)>> {
     let mut received = BytesMut::new();
     quorum.auth.accept(&transport, &mut received).await?;
 
@@ -245,6 +249,10 @@ async fn read_handshake(
         let run = Bytes::copy_from_slice(&received);
         let mut packets = Packets::new(&run, Limits::default());
         if let Some(packet) = packets.next_packet().map_err(io::Error::other)? {
+            if Inquiry::is_packet(&packet) && role == PeerRole::Learner {
+                return inquiry::answer(&transport, quorum.gate.responder()).await.map(|()| None);
+            }
+
             let kind = PacketKind::from_code(packet.kind);
             if !matches!(kind, Some(PacketKind::FollowerInfo | PacketKind::ObserverInfo)) {
                 return Err(io::Error::other("it sent no server id"));
@@ -268,7 +276,7 @@ async fn read_handshake(
             if packet.announces_extensions() {
                 link.enable_extensions();
             }
-            return Ok((link, message, BytesMut::from(&run[packets.consumed()..])));
+            return Ok(Some((link, message, BytesMut::from(&run[packets.consumed()..]))));
         }
 
         if received.len() > READ_BYTES {

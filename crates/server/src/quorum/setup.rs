@@ -23,6 +23,7 @@ use super::election_port::ElectionPort;
 use super::gate::Gate;
 use super::master_port::MasterPort;
 use super::quorum_port::{PeerRole, QuorumContext, admit_learner, run_jobs};
+use super::rehearsal::rehearse_disks_forever;
 use super::shared_port::find_shared_addresses;
 use super::{keepalive, oracle};
 use crate::config::{Ensemble, ServerConfig};
@@ -197,6 +198,7 @@ impl QuorumTasks {
             Gate::new(&ensemble, driver.clone(), directory.clone(), auth.clone(), process_key);
         let gate = Rc::new(gate);
         spawn_local(admit_self_as_leader(driver.clone()));
+        spawn_local(rehearse_disks_forever(driver.clone()));
 
         let (visitors, arrivals) = mpsc::channel(VISITOR_QUEUE_MAX);
         let context = Rc::new(LinkContext {
@@ -271,9 +273,11 @@ impl PeerAcceptors {
         self.quorum.directory.view.clone()
     }
 
-    /// Records whether this server may be listening on a quorum address that it shares.
-    pub(crate) fn set_holds_shared_port(&self, is_held: bool) {
-        self.quorum.holds_shared_port.send_replace(is_held);
+    /// Records whether this server shares a quorum address, on which it listens only while it is
+    /// elected.
+    pub(crate) fn set_shared_port(&self, has_shared: bool, is_elected: bool) {
+        self.quorum.gate.shares_quorum_port.set(has_shared);
+        self.quorum.holds_shared_port.send_replace(has_shared && is_elected);
     }
 
     pub(crate) fn spawn_election(&self, listener: TcpListener) -> JoinHandle<()> {

@@ -74,6 +74,11 @@ impl Initiators {
         let _ = self.requests.try_send(Request::PrincipalsChanged);
     }
 
+    /// True if an exchange with `principal` needs no KDC.
+    pub(super) fn is_ready(&self, principal: &str) -> bool {
+        self.login.try_initiator(Service::Quorum, principal).is_some()
+    }
+
     /// Starts an exchange with `principal`. The caller limits the wait.
     pub(super) async fn get(&self, principal: &str) -> io::Result<Started> {
         if let Some(started) = self.login.try_initiator(Service::Quorum, principal) {

@@ -3,9 +3,10 @@
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use super::{SUPER_USER, TIMEOUT};
+use super::{Ensemble, Id, SUPER_USER, TIMEOUT};
 use crate::processes::process;
 use crate::processes::runner::Runner;
+use crate::processes::server::Settings;
 
 /// Runs the binary against some servers.
 pub struct Operator {
@@ -62,5 +63,29 @@ impl Operator {
         let members = list["members"].as_array().into_iter().flatten();
         let states: Vec<&str> = members.filter_map(|member| member["state"].as_str()).collect();
         Ok(states.join(" ").replace("leader", "follower"))
+    }
+}
+
+impl Ensemble {
+    /// Stops a member once `cluster ok-to-stop` has said yes, and checks that the others serve.
+    pub fn stop_if_ok(&mut self, id: Id) -> Result<()> {
+        let operator = Operator { servers: self.connect_string(), auth: None };
+        operator.expect(&format!("ok-to-stop {id} --timeout 30"), 0, "yes")?;
+
+        let mut serving = self.ids();
+        serving.retain(|other| *other != id && self.mode(*other).is_some());
+        self[id].terminate()?;
+        serving.iter().try_for_each(|other| self.wait_for_write(*other))
+    }
+
+    /// Restarts each member with changed settings, as the manual says: the leader last, and each
+    /// only after a yes.
+    pub fn rolling_restart(&mut self, change: impl Fn(Settings) -> Settings) -> Result<()> {
+        for id in self.leader_first()?.into_iter().rev() {
+            self.stop_if_ok(id)?;
+            self[id].respawn_with(&change)?;
+            self.wait_for_write(id)?;
+        }
+        Ok(())
     }
 }

@@ -6,7 +6,8 @@ use std::process::Command;
 
 use crate::Settings;
 
-/// No fsync returns while a file of this name is in the server's [folder](Settings::folder).
+/// No fsync returns while a file of this name is in the server's [folder](Settings::folder). If
+/// it has content, that holds only for the paths that contain it.
 pub const STALL_FILE: &str = "fsync.stalled";
 
 /// Each fsync takes two seconds more while a file of this name is in the server's folder.

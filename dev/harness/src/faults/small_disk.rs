@@ -24,8 +24,16 @@ impl SmallDisk {
     /// # Errors
     /// Returns an error if unprivileged mounts are unavailable.
     pub fn mount(folder: &Path, megabytes: u32) -> Result<SmallDisk> {
+        SmallDisk::mount_with(folder, &format!("size={megabytes}m"))
+    }
+
+    /// Like [`SmallDisk::mount`], with the options of `mount`.
+    ///
+    /// # Errors
+    /// Returns an error if unprivileged mounts are unavailable.
+    pub fn mount_with(folder: &Path, options: &str) -> Result<SmallDisk> {
         fs::create_dir_all(folder)?;
-        let mount = format!("mount -t tmpfs -o size={megabytes}m tmpfs {}", folder.display());
+        let mount = format!("mount -t tmpfs -o {options} tmpfs {}", folder.display());
         let script = format!("{mount} && echo ready; read line");
         let mut holder = Command::new("unshare");
         holder.args(["--mount", "--map-root-user", "sh", "-c", &script]);

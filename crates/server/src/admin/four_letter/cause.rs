@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use formats::finding::{Finding, Kind};
 use formats::member_report::{MemberReport, WeightedVoters};
@@ -14,7 +14,6 @@ use crate::admin::lanes::Lane;
 use crate::admin::status::StatusCollector;
 use crate::driver::Driver;
 use crate::driver::links::PeerLinks;
-use crate::driver::probes::Outcome;
 
 /// How long each of the two steps of [`recheck`] is waited for. A stalled disk or a dead peer must
 /// not make this member look silent, so it then answers with what it knew before.
@@ -32,17 +31,23 @@ pub(crate) fn report_findings(status: &StatusCollector, peer: IpAddr) -> MemberR
     report
 }
 
-/// Repeats the checks that otherwise run at intervals. The stores come first, so that the probes
-/// use the files as they are now.
+/// Repeats the checks that otherwise run at intervals, and requests a rehearsal. The stores come
+/// first, so that the rehearsal uses the files as they are now.
 pub(super) async fn recheck(status: &Arc<StatusCollector>) {
+    let requested = Instant::now();
     let health = status.health.clone();
     let _ = timeout(RECHECK_TIMEOUT, Lane::Files.run(move || health.reload_and_check())).await;
 
     let Some(links) = &status.driver.links else { return };
-    let view = links.view();
-    let voters = view.configs().flat_map(|config| config.quorum.voters());
-    let others: Vec<_> = voters.filter(|voter| *voter != links.me).collect();
-    let _ = timeout(RECHECK_TIMEOUT, links.probes.repeat(&others)).await;
+    links.rehearsals.request();
+
+    // Only a refused handshake becomes a finding. A caller that needs the rest asks again.
+    if status.services.tls.peers.dialing().is_some() {
+        let view = links.view();
+        let voters = view.configs().flat_map(|config| config.quorum.voters());
+        let others: Vec<_> = voters.filter(|voter| *voter != links.me).collect();
+        let _ = timeout(RECHECK_TIMEOUT, links.rehearsals.wait_for(&others, requested)).await;
+    }
 }
 
 fn check_client_limits(status: &StatusCollector, peer: IpAddr) -> Option<Finding> {
@@ -54,11 +59,7 @@ fn check_client_limits(status: &StatusCollector, peer: IpAddr) -> Option<Finding
 fn add_membership(driver: &Driver, links: &PeerLinks, report: &mut MemberReport) {
     report.id = Some(links.me.0);
     report.quorums = links.view().configs().map(|config| list_voters(&config.quorum)).collect();
-
-    let reached = links.probes.results().into_iter().filter(|it| it.1.outcome == Outcome::Reached);
-    let age_ms = |age: Duration| u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
-    report.reached_ms_ago =
-        reached.map(|(peer, probe)| (peer.0, age_ms(probe.started.elapsed()))).collect();
+    report.rehearsal = Some(links.rehearsals.report());
 
     let state = driver.lock();
     let core = &state.engine.core;

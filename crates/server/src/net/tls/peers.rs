@@ -83,6 +83,11 @@ impl PeerTls {
         })
     }
 
+    /// True if this member accepts a connection that has TLS, or one that has none.
+    pub(crate) fn accepts(&self, has_tls: bool) -> bool {
+        self.endpoint.is_some() == has_tls || self.accepts_plaintext
+    }
+
     /// The stores with which this member dials the others, unless it does that in plaintext.
     pub(crate) fn dialing(&self) -> Option<&Arc<TlsEndpoint>> {
         self.endpoint.as_ref().filter(|_| self.dials_tls)
