@@ -68,7 +68,7 @@ impl<E> Engine<E> {
         let load = inbox.take(&mut self.messages);
 
         let replica = shared.replica.read();
-        if shared.directory.take_log_progress() {
+        if shared.directory.take_progress() {
             let progress = Input::Peer(PeerInput::Zab(zab::Input::DiskProgress));
             core.handle(&mut Context { replica: &replica, now, sink: shell }, progress);
         }

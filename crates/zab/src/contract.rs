@@ -94,7 +94,7 @@ pub enum Input<P> {
     Persisted(LogPosition),
     /// [`Effect::SaveAcceptedEpoch`] or [`Effect::ProbeDisk`] is durable.
     AcceptedEpochSaved(Epoch),
-    /// The log's disk has completed an fsync that makes no transaction durable, as for a new file.
+    /// The disk has completed an fsync that makes no transaction durable, as for a new log file.
     DiskProgress,
     /// [`Effect::ProbeDisk`] could not write.
     ProbeFailed,

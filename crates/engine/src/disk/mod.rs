@@ -310,7 +310,7 @@ impl DiskWorker {
         self.shared.disk_queue.lock().mark_written();
 
         // The report covers the fsyncs so far, so they need no input of their own.
-        let _ = self.shared.directory.take_log_progress();
+        let _ = self.shared.directory.take_progress();
         host.report_persisted(last_position(&synced.batches));
 
         self.snapshot_or_roll(host)

@@ -99,15 +99,17 @@ impl DataDirectory {
     fn save_checked(&self, name: &str, text: Option<&str>) -> Result<(), Error> {
         self.recreate_if_moved()?;
 
+        // The log waits meanwhile, because one thread writes both.
+        let disk = self.progress.observe(self.disk.clone());
         let dir = &self.layout.snap_dir;
         let path = dir.join(name);
         let Some(text) = text else {
-            remove_if_exists(&*self.disk, &path)?;
-            return self.disk.sync_dir(dir).map_err(Error::io("sync", dir));
+            remove_if_exists(&*disk, &path)?;
+            return disk.sync_dir(dir).map_err(Error::io("sync", dir));
         };
 
         let unfinished = dir.join(format!("{name}.tmp"));
-        write_atomically(&*self.disk, &unfinished, &path, &with_checksum(text))
+        write_atomically(&*disk, &unfinished, &path, &with_checksum(text))
     }
 
     /// True if this file beside the snapshots is gone, and the data is still there.

@@ -67,7 +67,7 @@ pub struct DataDirectory {
     logs: Exclusive,
     snapshots: Exclusive,
     newest_snapshot: NewestSnapshot,
-    log_progress: FsyncProgress,
+    progress: FsyncProgress,
     /// The last `acceptedEpoch` given to `save_epoch`, or `NO_EPOCH`.
     accepted_epoch: AtomicI64,
 }
@@ -86,7 +86,7 @@ impl DataDirectory {
             logs: Exclusive::default(),
             snapshots: Exclusive::default(),
             newest_snapshot: NewestSnapshot::default(),
-            log_progress: FsyncProgress::default(),
+            progress: FsyncProgress::default(),
             accepted_epoch: NO_EPOCH.into(),
         }
     }
@@ -211,17 +211,17 @@ impl DataDirectory {
     #[must_use]
     pub fn log_writer(&self, options: LogOptions) -> LogWriter {
         let Layout { snap_dir, log_dir } = &self.layout;
-        let writer = LogWriter::new(self.log_progress.observe(self.disk.clone()), log_dir, options);
+        let writer = LogWriter::new(self.progress.observe(self.disk.clone()), log_dir, options);
         let writer = writer.claiming(&self.logs, &self.newest_snapshot);
         let writer = writer.placed(&self.placement, &self.own_files);
         if snap_dir == log_dir { writer } else { writer.record_name_in(snap_dir) }
     }
 
-    /// True if the log writer has completed an fsync since the last call. A new log file takes
-    /// several before its first entry is durable.
+    /// True if an fsync of the log, or of a file for which the log waits, has completed since the
+    /// last call. A new log file takes several before its first entry is durable.
     #[must_use]
-    pub fn take_log_progress(&self) -> bool {
-        self.log_progress.take()
+    pub fn take_progress(&self) -> bool {
+        self.progress.take()
     }
 
     /// Runs [`write_snapshot`] in the snapshot directory. Any thread may call this, one at a time.

@@ -454,7 +454,7 @@ impl<P: Clone> Peer<P> {
             Input::Disconnected(server) => self.handle_disconnected(now_ms, server),
             Input::Persisted(position) => self.handle_persisted(now_ms, position),
             Input::AcceptedEpochSaved(epoch) => self.handle_accepted_epoch_saved(now_ms, epoch),
-            Input::DiskProgress => self.record_disk_progress(now_ms),
+            Input::DiskProgress => self.handle_disk_progress(now_ms),
             Input::ProbeFailed => self.handle_probe_failed(now_ms),
             Input::CurrentEpochSaved(epoch) => self.handle_current_epoch_saved(now_ms, epoch),
             Input::IdentitySaved(id) => self.handle_identity_saved(now_ms, id),

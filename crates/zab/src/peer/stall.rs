@@ -62,6 +62,13 @@ impl<P: Clone> Peer<P> {
         self.detector.disk.fail_probe();
     }
 
+    /// An election waits for whole epoch files, so other fsyncs count only while the server serves.
+    pub(super) fn handle_disk_progress(&mut self, now_ms: i64) {
+        if self.role.epoch().is_some() {
+            self.record_disk_progress(now_ms);
+        }
+    }
+
     /// Records a completed disk operation. After a stall, the server votes again.
     pub(super) fn record_disk_progress(&mut self, now_ms: i64) {
         let was_stalled = self.detector.disk.is_stalled();
