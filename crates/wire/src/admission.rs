@@ -182,8 +182,8 @@ pub struct Responder {
     pub server: ServerId,
     /// The committed id of its ensemble.
     pub ensemble: Option<u64>,
-    /// True if its quorum port is open only while it leads.
-    pub shares_quorum_port: bool,
+    /// Its quorum port, if that is open only while it leads.
+    pub shared_quorum_port: Option<u16>,
     /// True if it connects to the others with TLS.
     pub dials_tls: bool,
     /// True if it logs in to the others with SASL.
@@ -198,7 +198,7 @@ impl Responder {
             fingerprint,
             server,
             ensemble: None,
-            shares_quorum_port: false,
+            shared_quorum_port: None,
             dials_tls: false,
             logs_in: false,
         }
@@ -206,14 +206,14 @@ impl Responder {
 
     /// Appends the frame that answers an inquiry, on either port.
     pub fn write(&self, out: &mut Vec<u8>) {
-        let flags =
-            [self.ensemble.is_some(), self.shares_quorum_port, self.dials_tls, self.logs_in];
+        let flags = [self.ensemble.is_some(), self.dials_tls, self.logs_in];
 
         let frame = begin_frame(out);
         out.extend_from_slice(InquiryAnswer::MAGIC);
         out.extend_from_slice(&self.fingerprint.0);
         out.extend_from_slice(&self.server.0.to_be_bytes());
         out.extend_from_slice(&self.ensemble.unwrap_or(0).to_be_bytes());
+        out.extend_from_slice(&self.shared_quorum_port.unwrap_or(0).to_be_bytes());
         out.extend_from_slice(&flags.map(u8::from));
         end_frame(out, frame);
     }
@@ -223,14 +223,14 @@ impl Responder {
         let (fingerprint, rest) = bytes.split_first_chunk()?;
         let (server, rest) = rest.split_first_chunk()?;
         let (ensemble, rest) = rest.split_first_chunk()?;
-        let [has_ensemble, shares_quorum_port, dials_tls, logs_in] =
-            rest.first_chunk()?.map(|flag| flag != 0);
+        let (port, rest) = rest.split_first_chunk()?;
+        let [has_ensemble, dials_tls, logs_in] = rest.first_chunk()?.map(|flag| flag != 0);
 
         Some(Responder {
             fingerprint: Fingerprint(*fingerprint),
             server: ServerId(i64::from_be_bytes(*server)),
             ensemble: has_ensemble.then(|| u64::from_be_bytes(*ensemble)),
-            shares_quorum_port,
+            shared_quorum_port: Some(u16::from_be_bytes(*port)).filter(|port| *port != 0),
             dials_tls,
             logs_in,
         })

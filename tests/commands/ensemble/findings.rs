@@ -225,8 +225,9 @@ fn commands_reach_a_member_that_is_not_added_yet() -> Result<()> {
     let status = here.run(&format!("rookeeper status --config {}", config.display()), 1);
 
     status.expect_stdout("add it if it is new").expect_stdout("4 of 4 serving");
-    let sessions = here.run(&format!("rookeeper sessions --config {}", config.display()), 0);
-    let table = here.run(&format!("rookeeper status --config {}", config.display()), 1);
-    ensure!(!table.stdout.contains("127.0.0.1:0"), "{table:?}\n{sessions:?}");
+    here.run(&format!("rookeeper status --config {}", config.display()), 1)
+        .expect_stdout("4   local socket");
+    here.run(&format!("rookeeper sessions --config {}", config.display()), 1)
+        .expect_stdout("local:root");
     Ok(())
 }

@@ -62,6 +62,24 @@ fn a_line_with_the_quorum_port_of_another_member() -> Result<()> {
     check_wrong_line("answers at the quorum port", |[_, election], [quorum, _]| [quorum, election])
 }
 
+#[test]
+fn a_line_that_misses_a_shared_quorum_port() -> Result<()> {
+    let mut ensemble = Ensemble::dynamic(&[]).customize(disabled).start()?;
+    let [shared, unused] = [3, 4].map(|id| ensemble.peer_addrs(id)[0].port());
+    let line = |id, port| {
+        ensemble
+            .voter(id)
+            .replace(&format!(":{}:", ensemble.peer_addrs(id)[0].port()), &format!(":{port}:"))
+    };
+    let right = vec![line(1, shared), line(2, shared), line(3, shared)];
+    let wrong = vec![line(1, shared), line(2, unused), line(3, shared)];
+    let lines = |id| if id == 1 { wrong.clone() } else { right.clone() };
+    start_three(&mut ensemble, [&Kind::under_test(); 3], lines)?;
+
+    operator(&ensemble).expect("ok-to-stop 3 --timeout 30", 1, "quorum port")?;
+    ensemble.stop_if_ok(1)
+}
+
 /// Restarts a member with the lines of `members`, after a yes.
 fn restart(ensemble: &mut Ensemble, id: Id, members: &[Id]) -> Result<()> {
     ensemble.stop_if_ok(id)?;
@@ -111,6 +129,28 @@ fn members_are_added_and_removed_without_reconfiguration() -> Result<()> {
         }
         assert_present(&ensemble, &[1, 2, 3], &written)
     })
+}
+
+/// These are the steps for Kerberos.
+#[test]
+fn a_member_is_added_as_an_observer_first_without_reconfiguration() -> Result<()> {
+    let kind = Kind::under_test();
+    let mut ensemble = three_of([&kind; 3], disabled)?;
+
+    for line in [ensemble.observer(4), ensemble.voter(4)] {
+        let lines = [ensemble.voters(&[1, 2, 3]), vec![line]].concat();
+        let order = ensemble.leader_first()?.into_iter().rev().filter(|id| *id != 4);
+        ensemble.launch(4, &kind, &lines)?;
+
+        for id in order {
+            ensemble.stop_if_ok(id)?;
+            ensemble.launch(id, &kind, &lines)?;
+            [id, 4].into_iter().try_for_each(|id| ensemble.wait_for_write(id))?;
+        }
+    }
+
+    let leader = ensemble.leader()?;
+    ensemble.stop_if_ok(leader)
 }
 
 #[test]

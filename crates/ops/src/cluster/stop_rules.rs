@@ -115,14 +115,18 @@ impl Evidence<'_> {
                 false => "the other voters that are up and in sync are no quorum".into(),
             });
             answer.reasons.append(&mut answer.missing);
+            if self.quorums.windows(2).any(|pair| pair[0] != pair[1]) {
+                answer.reasons.push("the lists of voters differ, and each needs a quorum".into());
+            }
         }
 
         // One bad voter can win the election over its old links, so even a spare one counts.
         voters.retain(|id| self.row(*id).is_some_and(|row| row.srvr.mode.is_member()));
         answer.may_improve |= voters.iter().any(|id| self.is_disk_untested(*id));
-        let dangers = self.find_dangers(&voters, stopping);
+        let mut dangers = self.find_dangers(&voters, stopping);
+        dangers.extend(voters.iter().filter_map(|id| self.find_disk_fault(*id)));
         if answer.reasons.is_empty() && dangers.is_empty() {
-            self.judge_connections(&mut answer);
+            self.judge_connections(&mut answer, stopping);
         }
         answer.is_unknown &= dangers.is_empty();
         answer.reasons.extend(dangers);
@@ -189,7 +193,9 @@ impl Evidence<'_> {
             Mode::Leader | Mode::Follower if !has_committed => {
                 Some("is behind: no transaction has committed through it in time".into())
             }
-            Mode::Leader | Mode::Follower => self.find_disk_fault(id),
+            Mode::Leader | Mode::Follower => self
+                .is_disk_behind(id)
+                .then(|| "is behind: it does not write its log in time; check its disk".into()),
             Mode::Observer | Mode::Standalone => Some(format!("runs as {}", row.srvr.mode.name())),
             Mode::NotServing | Mode::Other(_) => Some(format!("does not serve: {error}")),
         }
@@ -208,22 +214,23 @@ impl Evidence<'_> {
         self.row(id)?.report.rehearsal.as_ref()
     }
 
+    /// True if `member` has reported `voter` as one.
+    fn lists(&self, member: i64, voter: i64) -> bool {
+        let quorums = self.row(member).into_iter().flat_map(|row| &row.report.quorums);
+        quorums.flatten().any(|(id, ..)| *id == voter)
+    }
+
     fn is_disk_untested(&self, id: i64) -> bool {
         self.rehearsal(id).is_some_and(|it| self.current(it.disk.as_ref()).is_none())
     }
 
     fn find_disk_fault(&self, id: i64) -> Option<String> {
-        if self.is_disk_behind(id) {
-            return Some("is behind: it does not write its log in time; check its disk".into());
-        }
-
-        match self.current(self.rehearsal(id)?.disk.as_ref()) {
-            Some(Outcome::Passed | Outcome::Skipped) => None,
-            Some(Outcome::Failed(cause)) => Some(format!("could not save an epoch: {cause}")),
-            None => {
-                Some("does not complete an fsync in time; check the disk of its dataDir".into())
-            }
-        }
+        let fault = match self.current(self.rehearsal(id)?.disk.as_ref()) {
+            Some(Outcome::Passed | Outcome::Skipped) => return None,
+            Some(Outcome::Failed(cause)) => format!("could not save an epoch: {cause}"),
+            None => "does not complete an fsync in time; check the disk of its dataDir".into(),
+        };
+        Some(format!("server {id} {fault}"))
     }
 
     fn is_disk_behind(&self, id: i64) -> bool {
@@ -253,10 +260,23 @@ impl Evidence<'_> {
     }
 
     /// Followers need no connection to each other until the next election.
-    fn judge_connections(&self, answer: &mut StopAnswer) {
+    fn judge_connections(&self, answer: &mut StopAnswer, stopping: i64) {
         let pairs =
             answer.remaining.iter().flat_map(|from| answer.remaining.iter().zip(repeat(from)));
+        let is_election = self.row(stopping).is_some_and(|row| row.srvr.mode == Mode::Leader);
+
         for (&to, &from) in pairs {
+            // With Kerberos, a member refuses a server that it does not list. That matters only in
+            // an election in which another member counts on that server.
+            let is_counted =
+                || answer.remaining.iter().any(|id| *id != from && self.lists(*id, from));
+            if self.rehearsal(to).is_some()
+                && !self.lists(to, from)
+                && !(is_election && is_counted())
+            {
+                continue;
+            }
+
             let cause = match self.try_connection(from, to) {
                 Connection::Works => continue,
                 Connection::Fails(cause) => cause,
@@ -274,9 +294,7 @@ impl Evidence<'_> {
     /// [`Self::find_unchecked`] names its member.
     fn try_connection(&self, from: i64, to: i64) -> Connection<'_> {
         // During a change without `reconfig`, a member does not dial a voter that it does not list.
-        let mut listed =
-            self.row(from).into_iter().flat_map(|row| row.report.quorums.iter().flatten());
-        let is_needed = from != to && listed.any(|(voter, ..)| *voter == to);
+        let is_needed = from != to && self.lists(from, to);
         let Some(rehearsal) = self.rehearsal(from).filter(|_| is_needed) else {
             return Connection::Works;
         };
@@ -449,6 +467,30 @@ mod tests {
             let verdicts =
                 [1, 2, 3].map(|id| judge(&rows, &[quorum(&[1, 2, 3], "")], id).verdict());
             assert_eq!(verdicts, [expected, expected, Yes]);
+        }
+    }
+
+    #[test]
+    fn a_spare_voter_whose_disk_hangs_could_win_the_election() {
+        let mut rows = sound(5);
+        rehearsal(&mut rows[4]).disk = None;
+
+        let verdict = |id| judge(&rows, &[quorum(&[1, 2, 3, 4, 5], "")], id).verdict();
+
+        assert_eq!([1, 5].map(verdict), [No, Yes]);
+    }
+
+    /// Server 4 is being removed. The followers restart in turn, and then refuse its principal.
+    #[test]
+    fn a_refusal_of_an_unlisted_server_counts_only_if_the_election_needs_that() {
+        let quorums = [quorum(&[1, 2, 3, 4], ""), quorum(&[1, 2, 3], "")];
+        let mut rows = sound(4);
+
+        for (restarted, expected) in [(2, [No, Yes]), (3, [Yes, Yes])] {
+            rows[usize::try_from(restarted - 1).unwrap()].report.quorums[0].pop();
+            rehearsal(&mut rows[3]).peers.insert(restarted, step(Outcome::Failed(String::new())));
+
+            assert_eq!([1, 3].map(|id| judge(&rows, &quorums, id).verdict()), expected);
         }
     }
 

@@ -41,7 +41,7 @@ pub(super) fn check_members(
         let mut result = EnsembleCheck::new(&rows, &found, ensemble.my_id, config.features.digest);
 
         let peers = select_peers(config, ensemble, &rows);
-        result.check.findings.extend(server::check_joining(config, &peers).await);
+        result.check.findings.extend(server::check_joining(config, &peers, data.zxid.0 > 0).await);
 
         if ensemble.strict_membership {
             let members = list.lines().filter_map(|line| line.parse().ok()).collect();

@@ -101,6 +101,15 @@ impl LinkContext {
             links.admission.record_asked(peer);
         }
     }
+
+    /// A rehearsal turns a refused TLS handshake into a finding.
+    fn rehearse_if_refused(&self, error: &io::Error) {
+        if let Some(links) =
+            self.driver.links.as_ref().filter(|_| error.kind() == io::ErrorKind::InvalidData)
+        {
+            links.rehearsals.request();
+        }
+    }
 }
 
 /// True if the sender of the vote has data, or may have once it has loaded its files.
@@ -309,6 +318,7 @@ impl ElectionLink {
                 }
             }
             Err(error) => {
+                self.context.rehearse_if_refused(&error);
                 let why = error.to_string();
                 if self.unreachable.as_ref() != Some(&why) {
                     let address = describe(&endpoints);
@@ -345,6 +355,7 @@ impl ElectionLink {
                     // A proxy in front of a dead peer closes it too.
                     self.context.record_asked(self.peer);
                     self.failure.log(self.peer, &error);
+                    self.context.rehearse_if_refused(&error);
                     return None;
                 },
             }
@@ -388,7 +399,10 @@ impl ElectionLink {
         let waiting = self.rival.take();
         match ended {
             Ok(next) => return next,
-            Err(error) => self.failure.log(self.peer, &error),
+            Err(error) => {
+                self.failure.log(self.peer, &error);
+                self.context.rehearse_if_refused(&error);
+            }
         }
 
         if let Some(call) = waiting {

@@ -44,7 +44,7 @@ pub(super) struct Gate {
     driver: Arc<Driver>,
     directory: Rc<Directory>,
     pub(super) inquirer: Inquirer,
-    /// As in [`Responder`].
+    /// True if this server's quorum port is open only while it leads.
     pub(super) shares_quorum_port: Cell<bool>,
     me: ServerId,
     /// Random for this process.
@@ -93,11 +93,13 @@ impl Gate {
     pub(super) fn responder(&self) -> Responder {
         let identity =
             self.driver.links.as_ref().and_then(|it| it.identity.lock().as_ref()?.identity);
+        let quorum_port = self.directory.view.borrow().own.peers.first().map(|it| it.quorum_port);
+
         Responder {
             fingerprint: Pass::new(&self.process_key, false).fingerprint(),
             server: self.me,
             ensemble: identity.filter(|it| it.is_committed).map(|it| it.id.0),
-            shares_quorum_port: self.shares_quorum_port.get(),
+            shared_quorum_port: quorum_port.filter(|_| self.shares_quorum_port.get()),
             dials_tls: self.directory.tls.dialing().is_some(),
             logs_in: self.inquirer.auth.logs_in(),
         }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use base::ServerId;
 use formats::finding::{Finding, Kind};
+use sasl::Mechanism;
 use tokio::sync::watch;
 use tokio::task::LocalSet;
 use wire::{InquiryAnswer, Responder};
@@ -22,11 +23,17 @@ const REMEDY: &str = "compare its server.N line, sslQuorum and quorum.auth.* wit
     docs/operations/tls.md and security.md say";
 
 /// Finds the `peers` that the member could not join. This changes nothing on them.
-pub async fn check_joining(config: &ServerConfig, peers: &[i64]) -> Vec<Finding> {
+pub async fn check_joining(config: &ServerConfig, peers: &[i64], has_data: bool) -> Vec<Finding> {
     // Unusable stores are a finding of the dry run.
     let (Some(ensemble), Ok(tls)) = (&config.ensemble, ServerTls::load(&config.tls)) else {
         return Vec::new();
     };
+
+    // With Kerberos, the members refuse a new server's principal until they have its line.
+    let has_kerberos = ensemble.sasl.iter().any(|it| it.server.mechanism() == Mechanism::Kerberos);
+    if has_kerberos && !has_data {
+        return Vec::new();
+    }
 
     let view = MembershipView::at_start(ensemble);
     let auth = PeerAuth::new(ensemble);

@@ -54,8 +54,10 @@ pub(super) async fn rehearse_forever(gate: &Gate, rehearsals: &Rehearsals, peer:
     let directory = &gate.inquirer.directory;
     let mut requests = rehearsals.subscribe_requests();
     let mut reloads = directory.tls.dialing().map(|endpoint| endpoint.subscribe_reloads());
-    let mut delay = INTERVAL;
     let mut earliest = Instant::now();
+
+    // A peer that has not voted yet may be Apache ZooKeeper, which is still starting.
+    let mut delay = TLS_INTERVAL;
 
     loop {
         let requested = async {
@@ -131,11 +133,13 @@ pub(super) async fn try_ports(
         let ServerId(other) = responder.server;
         return Err(format!("server {other} answers at {}", describe(&election)).into());
     }
-    if responder.shares_quorum_port {
+
+    // At a shared port, only the leader answers.
+    let quorum = directory.endpoints(peer, |it| it.quorum_port);
+    if quorum.iter().any(|it| Some(it.port) == responder.shared_quorum_port) {
         return Ok(answer);
     }
 
-    let quorum = directory.endpoints(peer, |it| it.quorum_port);
     match try_port("quorum", &quorum, directory, inquirer.ask_quorum_port(&quorum)).await? {
         InquiryAnswer::Process(same) if same.fingerprint == responder.fingerprint => Ok(answer),
         _ => Err(format!("another server answers at the quorum port {}", describe(&quorum)).into()),
