@@ -95,6 +95,7 @@ fn a_slow_leader_keeps_its_role_while_it_begins_a_log_file() -> Result<()> {
     Ok(())
 }
 
+/// C-256
 #[test]
 fn a_follower_whose_disk_hangs_lets_its_clients_go_without_fast_failover() -> Result<()> {
     let mut ensemble = start_without_fast_failover()?;
