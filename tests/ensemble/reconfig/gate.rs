@@ -139,10 +139,10 @@ fn a_member_is_added_as_an_observer_first_without_reconfiguration() -> Result<()
 
     for line in [ensemble.observer(4), ensemble.voter(4)] {
         let lines = [ensemble.voters(&[1, 2, 3]), vec![line]].concat();
-        let order = ensemble.leader_first()?.into_iter().rev().filter(|id| *id != 4);
         ensemble.launch(4, &kind, &lines)?;
+        ensemble.wait_for_write(4)?;
 
-        for id in order {
+        for id in ensemble.leader_first()?.into_iter().rev().filter(|id| *id != 4) {
             ensemble.stop_if_ok(id)?;
             ensemble.launch(id, &kind, &lines)?;
             [id, 4].into_iter().try_for_each(|id| ensemble.wait_for_write(id))?;
