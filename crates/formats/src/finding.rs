@@ -230,9 +230,8 @@ impl Finding {
     #[must_use]
     pub fn endangers_member(&self) -> bool {
         // Member lists differ during a change without `reconfig`. The quorum of each counts
-        // instead. Low memory ends with a rolling restart, which it must not block.
-        const HARMLESS: [Kind; 6] = [
-            Kind::MemoryLow,
+        // instead.
+        const HARMLESS: [Kind; 5] = [
             Kind::VoteDiffers,
             Kind::StoreUnusable,
             Kind::CounterExhausted,
@@ -245,7 +244,7 @@ impl Finding {
     /// True if the member may not serve again after a restart.
     #[must_use]
     pub fn endangers_restart(&self) -> bool {
-        self.is(Kind::StoreUnusable) || self.endangers_member()
+        self.is(Kind::StoreUnusable) || self.endangers_member() && !self.is(Kind::MemoryLow)
     }
 
     /// The form in a member's report, and in the output of `--json`.

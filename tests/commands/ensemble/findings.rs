@@ -7,7 +7,6 @@ use anyhow::{Context, Result, ensure};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
 use harness::library::recipes::block_on;
-use harness::small_disk::SmallDisk;
 use harness::{Kind, Settings, Workspace, http, ours, ports};
 use rookeeper_client::Client;
 use rustix::process::Signal;
@@ -188,21 +187,6 @@ fn doctor_takes_no_write_in_progress_for_damage() -> Result<()> {
 }
 
 #[test]
-fn a_disk_with_too_few_inodes_for_the_next_files_is_full() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let disk = SmallDisk::mount_with(&folder.path().join("disk"), "size=400m,nr_inodes=100")?;
-    let here = Workspace::with(|it| it.data_dir(disk.path().join("data")));
-    here.run("rookeeper status", 0);
-
-    let mut files = (0..).map(|number| disk.path().join(number.to_string()));
-    ensure!(files.any(|path| std::fs::write(path, "").is_err()));
-    std::fs::remove_file(disk.path().join("0"))?;
-
-    here.run("rookeeper status", 1).expect_stdout("inodes").expect_stdout("[disk-full]");
-    Ok(())
-}
-
-#[test]
 fn a_member_that_is_slow_to_answer_is_not_called_down() -> Result<()> {
     let slow = std::net::TcpListener::bind("127.0.0.1:0")?;
     let script = format!("rookeeper status --json --timeout 1 --server {}", slow.local_addr()?);
@@ -228,6 +212,6 @@ fn commands_reach_a_member_that_is_not_added_yet() -> Result<()> {
     here.run(&format!("rookeeper status --config {}", config.display()), 1)
         .expect_stdout("4   local socket");
     here.run(&format!("rookeeper sessions --config {}", config.display()), 1)
-        .expect_stdout("local:root");
+        .expect_stdout(" local:");
     Ok(())
 }

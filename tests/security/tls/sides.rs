@@ -207,7 +207,8 @@ fn doctor_checks_the_certificate_of_each_side() -> Result<()> {
     let report = doctor("/client.keyStore/d", 1);
     ensure!(report.contains("clientAuth in ssl.quorum.client.keyStore.location"), "{report}");
 
-    let report = doctor("s/inside.pem/outside.pem/", 0);
+    let report = doctor("s/inside.pem/outside.pem/", 1);
+    ensure!(report.contains("an election with server 2 would fail"), "{report}");
     ensure!(report.contains("a member with this trust store refuses this one"), "{report}");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The disk fills up with files that `autopurge` would remove.
+//! The disk fills up, as with files that `autopurge` would remove.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -6,7 +6,7 @@ use std::thread;
 use anyhow::{Result, ensure};
 use harness::client::Session;
 use harness::small_disk::SmallDisk;
-use harness::{Kind, Runner, Server, wait_until};
+use harness::{Kind, Runner, Server, Workspace, wait_until};
 
 use crate::server::data_directory::support::{TIMEOUT, Written, files, settings};
 
@@ -110,4 +110,19 @@ fn retained_files_make_room_before_the_next_purge_is_due() -> Result<()> {
     wait_until("only the counted snapshots remain", TIMEOUT, || Ok(snapshots()? == 3))?;
     server.restart()?;
     written.check(&server)
+}
+
+#[test]
+fn a_disk_with_too_few_inodes_for_the_next_files_is_full() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let disk = SmallDisk::mount_with(&folder.path().join("disk"), "size=400m,nr_inodes=100")?;
+    let here = Workspace::with(|it| it.data_dir(disk.path().join("data")));
+    here.run("rookeeper status", 0);
+
+    let mut files = (0..).map(|number| disk.path().join(number.to_string()));
+    ensure!(files.any(|path| std::fs::write(path, "").is_err()));
+    std::fs::remove_file(disk.path().join("0"))?;
+
+    here.run("rookeeper status", 1).expect_stdout("inodes").expect_stdout("[disk-full]");
+    Ok(())
 }

@@ -71,8 +71,8 @@ function describeMembers({ members, lackingVoters }) {
     number(it.connections),
     h("span", { class: "nowrap", title: it.version ?? "" }, versionOf(it)),
   ]);
-  const lack = lackingVoters && t("Voters that must come back for a quorum: at least {count}", { count: lackingVoters });
-  return [lack ? notice(lack, "bad") : null, table(headings, rows), ...members.flatMap(describeProblems)];
+  const lack = t("Voters that must come back for a quorum: at least {count}", { count: lackingVoters ?? 0 });
+  return [lackingVoters ? notice(lack, "bad") : null, table(headings, rows), ...members.flatMap(describeProblems)];
 }
 
 /** @param {Member} member */

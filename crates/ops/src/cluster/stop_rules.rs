@@ -243,12 +243,14 @@ impl Evidence<'_> {
 
     /// The findings that endanger `voters`. A connection to another server does not matter to them.
     fn find_dangers(&self, voters: &BTreeSet<i64>, stopping: i64) -> Vec<String> {
-        // A successor that is low on memory would refuse the writes that this leader accepts.
+        // Low memory ends with a rolling restart, which it must not block. It counts only if a
+        // successor would refuse the writes that this leader accepts.
         let has_room = |row: &Row| row.srvr.mode == Mode::Leader && !row.has(Kind::MemoryLow);
         let needs_room = self.row(stopping).is_some_and(has_room);
 
         let matters = |finding: &&Finding| {
-            (finding.endangers_member() || needs_room && finding.is(Kind::MemoryLow))
+            finding.endangers_member()
+                && (needs_room || !finding.is(Kind::MemoryLow))
                 && finding.peer.is_none_or(|peer| voters.contains(&peer))
         };
         let of_voter = |id: &i64| {
