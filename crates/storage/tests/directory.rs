@@ -109,3 +109,18 @@ fn a_damaged_ensemble_id_counts_as_none() {
         assert_eq!(directory.read_ensemble_file().unwrap(), None, "bit {bit}");
     }
 }
+
+/// A new leader saves these files while its first writes wait for the same thread.
+#[test]
+fn saving_the_ensemble_id_or_the_secret_is_progress_of_the_disk() {
+    let folder = tempfile::tempdir().unwrap();
+    let (data_dir, data_log_dir) = (folder.path().to_owned(), folder.path().to_owned());
+    let options = DirectoryOptions { data_dir, data_log_dir, autocreate: true };
+    let directory = DataDirectory::open(&options).unwrap();
+
+    directory.save_ensemble_file(Some("id=12\n")).unwrap();
+    assert!(directory.take_progress() && !directory.take_progress());
+
+    directory.save_secret_file("secret\n").unwrap();
+    assert!(directory.take_progress());
+}

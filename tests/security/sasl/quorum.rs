@@ -11,7 +11,7 @@ use base::ServerId;
 use harness::ensemble::{Ensemble, Operator};
 use harness::kdc::{Kdc, jaas_section};
 use harness::load::{self, Load};
-use harness::{JAVA, Kind, Server, Settings, ours, wait_until, workspace};
+use harness::{JAVA, Kind, Runner, Server, Settings, ours, wait_until, workspace};
 use wire::{ElectionGreeting, QuorumAuthPacket, QuorumAuthStatus};
 
 /// The switches, in the order of the rolling upgrade.
@@ -129,6 +129,37 @@ fn kerberos_is_turned_on_one_member_at_a_time_and_the_gate_needs_no_kdc() -> Res
     kdc.stop();
     let leader = ensemble.leader()?;
     ensemble.stop_if_ok(leader)
+}
+
+#[test]
+fn doctor_says_that_it_has_not_tried_the_login_of_an_empty_member_with_kerberos() -> Result<()> {
+    let (folder, kdc) = (tempfile::tempdir()?, Kdc::start()?);
+    let jaas = kerberos_jaas(&kdc.add_principal(MEMBER)?);
+    let mut ensemble = start(&ours(3), folder.path(), 3, &jaas, Some(&kdc))?;
+    ensemble.wait_for_write(1)?;
+
+    let flags = ensemble[1].settings().properties.iter().map(|it| format!("-D{it} "));
+    let mut doctor = Runner::rookeeper();
+    doctor.arg("doctor").arg(ensemble.folder(1).join("zoo.cfg"));
+    doctor.env("SERVER_JVMFLAGS", flags.collect::<String>());
+    let report = doctor.run();
+    ensure!(report.code == Some(0) && !report.stdout.contains("may not authorize"), "{report:?}");
+
+    ensemble[1].kill9()?;
+    fs::remove_dir_all(ensemble[1].files())?;
+    ensemble.wait_for_write(2)?;
+    ensemble.wait_for_write(3)?;
+
+    // Without its own server, `doctor` cannot guess the others' ports on this machine.
+    let mut config = fs::read_to_string(ensemble.folder(1).join("zoo.cfg"))?;
+    for id in [2, 3] {
+        let [quorum, election] = ensemble.peer_addrs(id).map(|it| it.port());
+        config += &format!("\nserver.{id}=127.0.0.1:{quorum}:{election};{}", ensemble.addr(id));
+    }
+    fs::write(ensemble.folder(1).join("zoo.cfg"), config)?;
+
+    doctor.run().expect_exit(0).expect_stdout("may not authorize its Kerberos principal");
+    Ok(())
 }
 
 #[test]

@@ -31,8 +31,10 @@ pub async fn check_joining(config: &ServerConfig, peers: &[i64], has_data: bool)
 
     // With Kerberos, the members refuse a new server's principal until they have its line.
     let has_kerberos = ensemble.sasl.iter().any(|it| it.server.mechanism() == Mechanism::Kerberos);
-    if has_kerberos && !has_data {
-        return Vec::new();
+    if has_kerberos && !has_data && !peers.is_empty() {
+        let subject = "the connections to the running members: this member has no data, so they \
+            may not authorize its Kerberos principal yet";
+        return vec![Finding::unchecked(subject, "run `doctor` again once it has joined")];
     }
 
     let view = MembershipView::at_start(ensemble);
