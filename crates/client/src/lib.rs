@@ -98,7 +98,8 @@ pub use error::{
     SessionEnd, SetAclError, SetError,
 };
 pub use operations::{
-    Children, Create, Created, Delete, Multi, Node, OpResult, Reconfigure, Set, SetAcl,
+    Children, Create, Created, Delete, Lifetime, Metadata, Multi, Node, OpResult, Reconfigure, Set,
+    SetAcl,
 };
 pub use retry::{Retry, Transient};
 pub use runtime::{BoxFuture, Runtime, Tokio, Transport};

@@ -81,6 +81,8 @@ pub(crate) struct Shared {
     pub(crate) status: watch::Sender<Status>,
     /// Limits the number of requests in flight.
     permits: Semaphore,
+    /// The number of all permits.
+    pub(crate) requests_max: usize,
     core: Mutex<Core>,
     /// Set if the runtime has shut down during a connection. It is sent with the last handle's drop.
     pub(crate) final_close: Mutex<Option<FinalClose>>,
@@ -108,6 +110,7 @@ impl Shared {
             security,
             status: watch::Sender::new(Status::NEW),
             permits: Semaphore::new(requests_max.min(Semaphore::MAX_PERMITS)),
+            requests_max,
             core: Mutex::new(core),
             final_close: Mutex::default(),
         }
@@ -201,6 +204,35 @@ impl Shared {
         Ok(ResponseFuture { shared: self, key: Some(key) })
     }
 
+    /// Sends requests that set no watch, in order, and waits for all responses. There must be no
+    /// more than `requests_max`.
+    ///
+    /// The lock, the clock, the permits and the wakeups each cost about as much as a read does, so
+    /// the requests share them.
+    pub(crate) async fn request_all(
+        &self,
+        requests: Vec<Request>,
+    ) -> Vec<Result<Response, RequestError>> {
+        let count = u32::try_from(requests.len()).unwrap_or(u32::MAX);
+        if let Ok(permits) = self.permits.acquire_many(count).await {
+            permits.forget();
+        }
+
+        let now_ms = self.now_ms();
+        let keys = {
+            let mut core = self.core();
+            if let Some(end) = core.end() {
+                self.permits.add_permits(requests.len());
+                return vec![Err(end.into()); requests.len()];
+            }
+
+            let keys = requests.into_iter().map(|it| core.submit(now_ms, it, None, true)).collect();
+            unlock_and_wake(core);
+            keys
+        };
+        ResponsesFuture { shared: self, keys }.await
+    }
+
     /// Handles due timeouts and drains the session's effects, collecting bytes to send and
     /// commands. Returns the next deadline in milliseconds, or `None` once the session has ended.
     pub(crate) fn poll_session(
@@ -212,6 +244,7 @@ impl Shared {
         let now_ms = self.now_ms();
         let mut woken = Vec::new();
         let mut changes = Vec::new();
+        let mut permits = 0;
 
         let mut core = self.core();
         if core.session.poll_timeout().is_some_and(|due_ms| due_ms <= now_ms) {
@@ -230,8 +263,7 @@ impl Shared {
                     commands.extend(core.servers.get(number).map(|it| Command::Probe(number, it)));
                 }
                 Effect::Done(id, outcome) => {
-                    let has_permit = core.complete(id, outcome, &mut woken);
-                    self.permits.add_permits(usize::from(has_permit));
+                    permits += usize::from(core.complete(id, outcome, &mut woken));
                 }
                 Effect::Fired(event) => core.watchers.fire(&event, &mut woken),
                 Effect::Changed(state) => {
@@ -245,6 +277,7 @@ impl Shared {
             }
         }
 
+        self.permits.add_permits(permits);
         if output.is_empty() {
             core.session.swap_output(output);
         } else {
@@ -365,6 +398,45 @@ impl Core {
         }
         has_permit
     }
+
+    /// True if a request has no outcome yet. `waker` is then woken when it has one.
+    fn must_wait(&mut self, key: usize, waker: &Waker) -> bool {
+        let Some(Slot { stage: Stage::Waiting(waiter), .. }) = self.slots.get_mut(key) else {
+            return false;
+        };
+        *waiter = Some(waker.clone());
+        true
+    }
+
+    /// Frees the slot of a request that has its outcome.
+    fn take_response(&mut self, key: usize) -> Result<Response, RequestError> {
+        match self.slots.try_remove(key).map(|slot| slot.stage) {
+            Some(Stage::Done(Outcome::Answered(Reply { err, body, zxid }))) => {
+                Ok(Response { err, zxid, body })
+            }
+            Some(Stage::Done(Outcome::ConnectionLost)) => Err(RequestError::ConnectionLost),
+            Some(Stage::Done(Outcome::Unreachable)) => Err(RequestError::Unreachable),
+            Some(Stage::Done(Outcome::TooLong)) => Err(RequestError::TooLong),
+            Some(Stage::Done(Outcome::SessionOver) | Stage::Waiting(_) | Stage::Abandoned)
+            | None => Err(self.end().unwrap_or(SessionEnd::Closed).into()),
+        }
+    }
+
+    /// Gives up on a request, and withdraws it if it is unsent. Returns the permits that this frees.
+    fn abandon(&mut self, key: usize) -> usize {
+        let was_sent = !self.session.withdraw(RequestId(key as u64));
+        match self.slots.get_mut(key) {
+            Some(slot) if was_sent && matches!(slot.stage, Stage::Waiting(_)) => {
+                // The watcher's key may be reused soon.
+                slot.stage = Stage::Abandoned;
+                slot.watcher = None;
+            }
+            _ => drop(self.slots.try_remove(key)),
+        }
+
+        // A request that was sent returns its permit when it completes.
+        usize::from(!was_sent)
+    }
 }
 
 /// Resolves to the response to a request. Dropping it withdraws the request if that is unsent.
@@ -380,45 +452,46 @@ impl Future for ResponseFuture<'_> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Some(key) = self.key else { return Poll::Pending };
         let mut core = self.shared.core();
-        if let Some(Slot { stage: Stage::Waiting(waker), .. }) = core.slots.get_mut(key) {
-            *waker = Some(cx.waker().clone());
+        if core.must_wait(key, cx.waker()) {
             return Poll::Pending;
         }
 
-        let slot = core.slots.try_remove(key);
-        let end = core.end().unwrap_or(SessionEnd::Closed);
-        drop(core);
         self.key = None;
-
-        Poll::Ready(match slot.map(|slot| slot.stage) {
-            Some(Stage::Done(Outcome::Answered(Reply { err, body, zxid }))) => {
-                Ok(Response { err, zxid, body })
-            }
-            Some(Stage::Done(Outcome::ConnectionLost)) => Err(RequestError::ConnectionLost),
-            Some(Stage::Done(Outcome::Unreachable)) => Err(RequestError::Unreachable),
-            Some(Stage::Done(Outcome::TooLong)) => Err(RequestError::TooLong),
-            Some(Stage::Done(Outcome::SessionOver) | Stage::Waiting(_) | Stage::Abandoned)
-            | None => Err(end.into()),
-        })
+        Poll::Ready(core.take_response(key))
     }
 }
 
 impl Drop for ResponseFuture<'_> {
     fn drop(&mut self) {
-        let Some(key) = self.key else { return };
-        let mut core = self.shared.core();
-        let was_sent = !core.session.withdraw(RequestId(key as u64));
-        match core.slots.get_mut(key) {
-            Some(slot) if was_sent && matches!(slot.stage, Stage::Waiting(_)) => {
-                // The watcher's key may be reused soon.
-                slot.stage = Stage::Abandoned;
-                slot.watcher = None;
-            }
-            _ => {
-                core.slots.try_remove(key);
-                // A completed request has already returned its permit.
-                self.shared.permits.add_permits(usize::from(!was_sent));
-            }
+        if let Some(key) = self.key {
+            self.shared.permits.add_permits(self.shared.core().abandon(key));
         }
+    }
+}
+
+/// Resolves to the responses to several requests. Dropping it withdraws those that are unsent.
+struct ResponsesFuture<'s> {
+    shared: &'s Shared,
+    /// The slots of the requests, in order; none after completion.
+    keys: Vec<usize>,
+}
+
+impl Future for ResponsesFuture<'_> {
+    type Output = Vec<Result<Response, RequestError>>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let mut core = self.shared.core();
+        // The last request nearly always completes last, so waiting for it takes one wakeup.
+        if self.keys.iter().rev().any(|key| core.must_wait(*key, cx.waker())) {
+            return Poll::Pending;
+        }
+        Poll::Ready(self.keys.drain(..).map(|key| core.take_response(key)).collect())
+    }
+}
+
+impl Drop for ResponsesFuture<'_> {
+    fn drop(&mut self) {
+        let mut core = self.shared.core();
+        self.shared.permits.add_permits(self.keys.iter().map(|key| core.abandon(*key)).sum());
     }
 }

@@ -30,11 +30,16 @@ pub struct Created {
     pub stat: Stat,
 }
 
+/// The type of a znode, which determines when the server deletes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Lifetime {
+pub enum Lifetime {
+    /// Never.
     Persistent,
+    /// When its session ends.
     Ephemeral,
+    /// After its last child is deleted.
     Container,
+    /// Once it has no children, and has not been modified for this long.
     Ttl(Duration),
 }
 

@@ -1,12 +1,16 @@
 //! Deletion of a whole subtree, level by level with pipelined requests.
 
-use futures_util::future::join_all;
+use wire::ErrorCode;
 
+use super::{Delete, Multi};
 use crate::client::Client;
-use crate::error::{DeleteError, ReadError};
+use crate::error::{DeleteError, MultiError, ReadError, Refusal};
 
 /// Maximum number of requests in flight.
 const IN_FLIGHT_MAX: usize = 256;
+
+/// Longer paths go in single deletes, so that no multi comes near a server's limit on a request.
+const MULTI_PATH_BYTES_MAX: usize = 32 << 10;
 
 /// How often a znode is emptied before the deletion yields to clients that add children.
 const PASSES_MAX: u32 = 10;
@@ -63,12 +67,27 @@ impl Client {
     async fn delete_leaves(&self, paths: &[String]) -> Result<Vec<String>, DeleteError> {
         let mut parents = Vec::new();
         for batch in paths.chunks(IN_FLIGHT_MAX) {
-            let results = join_all(batch.iter().map(|path| self.delete(path).into_future())).await;
-            for (path, result) in batch.iter().zip(results) {
+            // Most znodes are leaves, and one multi costs a server far less than single deletes.
+            if batch.len() > 1
+                && batch.iter().map(String::len).sum::<usize>() <= MULTI_PATH_BYTES_MAX
+            {
+                let deletes = batch.iter().map(|path| Delete::new(path));
+                match deletes.fold(self.multi(), Multi::delete).await {
+                    Ok(_) => continue,
+                    Err(MultiError::Part { .. }) => {}
+                    Err(MultiError::Failed(failure)) => return Err(failure.into()),
+                }
+            }
+
+            let deletes = batch.iter().map(|path| self.multi().delete(Delete::new(path)));
+            for (path, result) in batch.iter().zip(self.apply_each(deletes).await) {
                 match result {
-                    Ok(()) | Err(DeleteError::NoNode) => {}
-                    Err(DeleteError::NotEmpty) => parents.push(path.clone()),
-                    Err(error) => return Err(error),
+                    Ok(()) | Err(MultiError::Part { code: ErrorCode::NoNode, .. }) => {}
+                    Err(MultiError::Part { code: ErrorCode::NotEmpty, .. }) => {
+                        parents.push(path.clone());
+                    }
+                    Err(MultiError::Part { code, .. }) => return Err(Refusal(code.code()).into()),
+                    Err(MultiError::Failed(failure)) => return Err(failure.into()),
                 }
             }
         }
@@ -79,8 +98,7 @@ impl Client {
     async fn list_children(&self, parents: &[String]) -> Result<Vec<String>, DeleteError> {
         let mut paths = Vec::new();
         for batch in parents.chunks(IN_FLIGHT_MAX) {
-            let results = join_all(batch.iter().map(|parent| self.children(parent))).await;
-            for (parent, result) in batch.iter().zip(results) {
+            for (parent, result) in batch.iter().zip(self.children_each(batch).await) {
                 let names = match result {
                     Ok(children) => children.names,
                     Err(ReadError::NoNode) => continue,

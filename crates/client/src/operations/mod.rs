@@ -1,6 +1,7 @@
 //! The ZooKeeper operations: methods of `Client` and their request builders.
 
 mod admin;
+mod batch;
 mod create;
 mod delete;
 mod delete_subtree;
@@ -11,7 +12,8 @@ mod set;
 mod watched;
 
 pub use admin::AdminReply;
-pub use create::{Create, Created};
+pub use batch::Metadata;
+pub use create::{Create, Created, Lifetime};
 pub use delete::Delete;
 pub use ensemble::Reconfigure;
 pub use multi::{Multi, OpResult};

@@ -71,24 +71,33 @@ impl<'a> Multi<'a> {
         self
     }
 
-    async fn execute(self) -> Result<Vec<OpResult>, MultiError> {
+    pub(super) fn encode(self) -> Result<Vec<u8>, RequestError> {
         let mut body = Vec::new();
         WriteRequest::Multi(self.parts?).write(&mut body);
-        let response = self.client.call::<MultiError>(OpCode::Multi, body).await?;
-        let results = results(&response.body)?;
-
-        // Operations before the failed one report 0, and those after it a generic error.
-        let refusal = |(part, result): (usize, &MultiResult<'_>)| match result {
-            MultiResult::Error(code) if *code != 0 => Some((part, *code)),
-            _ => None,
-        };
-        if let Some((part, code)) = results.iter().enumerate().find_map(refusal) {
-            let code = ErrorCode::from_code(code).ok_or(RequestError::RefusedWith(code))?;
-            return Err(MultiError::Part { part, code });
-        }
-
-        Ok(results.into_iter().map(|result| self.client.op_result(result)).collect())
+        Ok(body)
     }
+
+    async fn execute(self) -> Result<Vec<OpResult>, MultiError> {
+        let client = self.client;
+        let response = client.call::<MultiError>(OpCode::Multi, self.encode()?).await?;
+        Ok(checked_results(&response.body)?.into_iter().map(|it| client.op_result(it)).collect())
+    }
+}
+
+/// The results of a multi that was applied, or else the operation that has failed.
+pub(super) fn checked_results(body: &[u8]) -> Result<Vec<MultiResult<'_>>, MultiError> {
+    let results = results(body)?;
+
+    // Operations before the failed one report 0, and those after it a generic error.
+    let refusal = |(part, result): (usize, &MultiResult<'_>)| match result {
+        MultiResult::Error(code) if *code != 0 => Some((part, *code)),
+        _ => None,
+    };
+    if let Some((part, code)) = results.iter().enumerate().find_map(refusal) {
+        let code = ErrorCode::from_code(code).ok_or(RequestError::RefusedWith(code))?;
+        return Err(MultiError::Part { part, code });
+    }
+    Ok(results)
 }
 
 fn results(body: &[u8]) -> Result<Vec<MultiResult<'_>>, RequestError> {

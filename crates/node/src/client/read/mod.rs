@@ -8,10 +8,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use base::{SessionId, mutant};
-use tree::{AclCache, ConnId, NodeRef, Rules, Tree, Watches, mask_digests, permits};
+use tree::{AclCache, ConnId, NodeRef, Owner, Rules, Tree, Watches, mask_digests, permits};
 use wire::{
     ClientInfo, DataResponse, ErrorCode, Id, Limits, MultiReadPart, MultiResult, OpCode, Perms,
-    ReadRequest, Record, ReplyHeader, Text, WatchRequest, WriteRequest, write_reply,
+    ReadRequest, Record, ReplyHeader, Text, WatchRequest, WriteRequest, lifetime, write_reply,
 };
 
 use self::multi::{MULTI_READ_BYTES_MAX, PART_HEADER_BYTES, multi_read};
@@ -184,6 +184,9 @@ pub fn read(
             return None;
         }
         Ok(ReadRequest::GetData(args)) => get_data(replica, context, header, &args, out, tail),
+        Ok(ReadRequest::GetAcl(args)) if body.ends_with(lifetime::QUESTION) => {
+            acl_with_lifetime(&replica.tree, context, header, &args.path, out).map(|()| None)
+        }
         Ok(request) => {
             let reply = wire::begin_frame(out);
             header.write(out);
@@ -389,7 +392,7 @@ fn respond(
             found?.stat().write(out);
             bytes_read = Some(0);
         }
-        ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out)?,
+        ReadRequest::GetAcl(args) => acl(tree, context, &args.path, out).map(drop)?,
         ReadRequest::GetChildren(args) => {
             // The watch is set after the list is written, so that a refused list leaves none.
             let node = readable(tree, context, &args.path)?;
@@ -465,12 +468,13 @@ fn children(
     Ok(name_bytes)
 }
 
-fn acl(
-    tree: &Tree,
+/// Appends the body of a getACL reply, and returns the node.
+fn acl<'t>(
+    tree: &'t Tree,
     context: &ReadContext<'_>,
     path: &str,
     out: &mut Vec<u8>,
-) -> Result<(), ErrorCode> {
+) -> Result<NodeRef<'t>, ErrorCode> {
     let node = find(tree, path)?;
     context.check_acl(Perms::READ | Perms::ADMIN, node)?;
 
@@ -480,6 +484,29 @@ fn acl(
         Err(_) => mask_digests(node.acl()).write(out),
     }
     node.stat().write(out);
+    Ok(node)
+}
+
+/// Appends the reply to a getACL that also asks for the node's type (C-257).
+#[inline(never)]
+fn acl_with_lifetime(
+    tree: &Tree,
+    context: &ReadContext<'_>,
+    header: ReplyHeader,
+    path: &str,
+    out: &mut Vec<u8>,
+) -> Result<(), ErrorCode> {
+    let reply = wire::begin_frame(out);
+    header.write(out);
+    let node = acl(tree, context, path, out)?;
+
+    let answer = match Owner::read(node.stat_persisted().ephemeral_owner, tree.options().types) {
+        Owner::Container => lifetime::CONTAINER,
+        Owner::Ttl(ttl_ms) => ttl_ms,
+        Owner::Persistent | Owner::Session(_) => 0,
+    };
+    answer.write(out);
+    wire::end_frame(out, reply);
     Ok(())
 }
 

@@ -47,6 +47,14 @@ pub fn basic_operations_work(fixture: &mut Fixture) -> Result<()> {
         let many = client.get_many(&["/a", "/b"]).await?;
         ensure!(many[0].as_ref().is_ok_and(|node| node.data == b"22"), "{many:?}");
         expect(&many[1], &Err(ReadError::NoNode))?;
+        let each = client.get_each(["/a", "relative", "/b"]).await;
+        expect(&[&each[0], &each[2]], &[&many[0], &many[1]])?;
+        ensure!(matches!(each[1], Err(ReadError::Failed(RequestError::InvalidPath { .. }))));
+        let (acl, stat) = client.acl("/a").await?;
+        let metadata = client.metadata_each(["/a", "/a"]).await;
+        ensure!(
+            metadata.iter().all(|it| it.as_ref().is_ok_and(|it| *it.acl == acl && it.stat == stat))
+        );
         ensure!(client.who_am_i().await?.iter().any(|id| id.scheme() == "ip"), "no ip identity");
         client.config().await?;
 
