@@ -58,6 +58,8 @@ mod commands {
         mod copies;
         mod import;
         pub mod interruptions;
+        mod moves;
+        mod partial_deletes;
         mod permissions;
         pub mod space;
         mod subcommands;

@@ -52,6 +52,7 @@ mod commands {
     }
 
     mod subtrees {
+        mod beside_clients;
         mod copies_beside_java;
         mod full_memory;
         mod leak;
@@ -66,6 +67,7 @@ mod console {
     mod monitor;
     mod proxy;
     mod space;
+    mod subtrees;
 }
 
 mod deploy {

@@ -46,6 +46,12 @@ impl Tab {
         Tab { address, headers }
     }
 
+    /// Adds lines to each request, as a proxy does.
+    pub fn with_headers(mut self, lines: &str) -> Tab {
+        self.headers += lines;
+        self
+    }
+
     pub fn open(self) -> Result<Tab> {
         self.open_with(&json!({}))
     }

@@ -68,7 +68,7 @@ fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
     let ensemble_port = harness::ports::free_with(2, &[707, 1707]);
     let mut arguments = [port, port + 1, ensemble_port].map(|it| it.to_string()).to_vec();
     arguments.push(folder.path().display().to_string());
-    run("sessions.js", &arguments, &mut Mocks, 5)
+    run("sessions.js", &arguments, &mut Mocks, 6)
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn console_shows_history_and_undoes_it() -> Result<()> {
     let mut server = Server::start(Kind::rookeeper(), &settings)?;
     server.wait_for_log("console is at")?;
     let arguments = [server.addr().to_string(), format!("http://127.0.0.1:{port}/"), admin];
-    run("history.js", &arguments, &mut server, 8)
+    run("history.js", &arguments, &mut server, 11)
 }
 
 #[test]

@@ -10,8 +10,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use harness::admin::address;
 use harness::client::Session;
-use harness::ensemble::Ensemble;
-use harness::{Kind, Release, Server, Settings, Status, ours, ports, wait_for};
+use harness::ensemble::{Change, Ensemble};
+use harness::{Kind, Release, Server, Settings, Status, ours, ports, wait_for, wait_until};
 use serde_json::{Value, json};
 use wire::CreateMode;
 
@@ -88,7 +88,33 @@ fn check_failover(kind: &Kind, line: &str) -> Result<Value> {
 fn a_failover_without_a_tab_is_remembered() -> Result<()> {
     let series = check_failover(&Kind::rookeeper(), ONLY_SRVR)?;
     ensure!(latest(&series, "processBytes").iter().flatten().count() == 2, "{series}");
+    ensure!(has_event(&series, &json!({"kind": "election", "earliestMs": null})), "{series}");
     Ok(())
+}
+
+#[test]
+fn a_member_that_is_removed_and_stopped_is_forgotten() -> Result<()> {
+    let of_member = |folder: &Path| Settings::new(folder).line("reconfigEnabled=true\nskipACL=yes");
+    let mut ensemble = Ensemble::of(&ours(3)).settings(of_member).start()?;
+    let members = ensemble.leader_first()?;
+    let removed = members[1];
+
+    // The second console knows the ensemble only through that member.
+    let seeds = [ensemble.connect_string(), ensemble.addrs(&[removed])];
+    let consoles = [start_separate(&seeds[0])?, start_separate(&seeds[1])?];
+    let wait_for_members = |count: usize| {
+        consoles.iter().try_for_each(|(_, console)| {
+            wait_until("the page is healthy", DEADLINE, || {
+                let state = call(*console, "cluster", &json!({}))?;
+                Ok(state["health"] == "healthy" && list(&state["members"]).len() == count)
+            })
+        })
+    };
+    wait_for_members(3)?;
+
+    ensemble.reconfig(members[0], &Change::remove(&[removed]))?;
+    ensemble.kill(&[removed])?;
+    wait_for_members(2)
 }
 
 #[test]

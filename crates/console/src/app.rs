@@ -134,7 +134,8 @@ impl App {
     ) -> Result<Value, ApiError> {
         let headers = &request.head.headers;
         self.guard.check_api(headers)?;
-        if self.guard.lends_address_to_proxy(headers, request.head.version) {
+        let is_proxied = guard::is_proxied(headers, request.head.version);
+        if is_proxied && self.guard.lends_address_to_proxy() {
             self.proxy_warning.call_once(|| command::eprint_line(PROXY_WARNING));
         }
 
@@ -156,7 +157,7 @@ impl App {
         let body = request.read_body(bytes_max).await?;
         let arguments = api::Arguments::parse(&body)?;
         drop(body);
-        api.run(operation, &tab, &arguments).await
+        api.run(operation, &tab, &arguments, is_proxied).await
     }
 }
 

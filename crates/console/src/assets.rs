@@ -15,7 +15,7 @@ const FILES: &[(&str, &str)] = embed! {
     "history/undo.js" "history/view.js"
     "lib/api.js" "lib/dialog.js" "lib/dom.js" "lib/format.js" "lib/paths.js" "lib/poll.js"
     "lib/routes.js" "lib/session.js" "lib/walk.js" "lib/widgets.js"
-    "recipes/layouts.js" "recipes/services.js"
+    "recipes/layouts.js" "recipes/scan.js" "recipes/services.js"
     "recipes/page.js" "recipes/recognize.js" "recipes/view.js"
     "sessions/cells.js" "sessions/detail.js" "sessions/model.js"
     "sessions/page.js" "sessions/words.js"

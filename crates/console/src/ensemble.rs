@@ -24,6 +24,9 @@ pub struct Ensemble {
     pub host_status: Option<Box<dyn HostStatus>>,
     /// The files of that server.
     pub host_files: Option<HostFiles>,
+    /// True for the servers of `rookeeper server` and `rookeeper ensemble`, if they listen only on
+    /// loopback.
+    pub is_local_only: bool,
     /// Refuse every write.
     pub is_read_only: bool,
 }

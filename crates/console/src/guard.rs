@@ -56,8 +56,8 @@ impl Guard {
 
     /// True if a proxy's visitor gets the console's address without a token. That is allowed,
     /// because the proxy may have authenticated the visitor.
-    pub(crate) fn lends_address_to_proxy(&self, headers: &HeaderMap, version: Version) -> bool {
-        self.token.is_none() && self.lends_address && is_proxied(headers, version)
+    pub(crate) fn lends_address_to_proxy(&self) -> bool {
+        self.token.is_none() && self.lends_address
     }
 
     /// A proxy may add TLS, so the scheme is not compared. It may also drop the port from `Host`.
@@ -71,7 +71,7 @@ impl Guard {
 }
 
 /// True if the request shows that it has passed a proxy. No browser uses HTTP/1.0, as nginx does.
-fn is_proxied(headers: &HeaderMap, version: Version) -> bool {
+pub(crate) fn is_proxied(headers: &HeaderMap, version: Version) -> bool {
     version == Version::HTTP_10 || PROXY_HEADERS.iter().any(|name| headers.contains_key(*name))
 }
 

@@ -55,7 +55,9 @@ fn is_unsafe(character: char) -> bool {
 
 fn escape<'a>(text: &'a str, allowed: &[char]) -> Cow<'a, str> {
     let needs_escape = |character: char| is_unsafe(character) && !allowed.contains(&character);
-    if !text.contains(needs_escape) {
+    // Most text is printable ASCII, and a loop without an early exit is vectorized.
+    let is_plain = text.bytes().fold(true, |is_plain, byte| is_plain & matches!(byte, b' '..=b'~'));
+    if is_plain || !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
 

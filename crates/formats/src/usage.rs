@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 pub struct Usage {
     /// The time since its start.
     pub uptime_ms: u64,
+    /// The time since it has begun to serve, or to look for a leader; `None` if it is standalone.
+    pub role_ms: Option<u64>,
     /// The epoch in which it serves. Its zxid shows that only after the epoch's first transaction.
     pub epoch: u64,
     /// How often it has looked for a leader.
@@ -60,6 +62,7 @@ impl Usage {
 
         json!({
             "uptimeMs": self.uptime_ms,
+            "roleMs": self.role_ms,
             "epoch": self.epoch,
             "lookingCount": self.looking_count,
             "requests": timings(self.requests),
@@ -88,6 +91,7 @@ impl Usage {
 
         Some(Usage {
             uptime_ms: value["uptimeMs"].as_u64()?,
+            role_ms: value["roleMs"].as_u64(),
             epoch: value["epoch"].as_u64()?,
             looking_count: value["lookingCount"].as_u64()?,
             requests: timings(&value["requests"])?,
@@ -114,6 +118,7 @@ mod tests {
     fn every_figure_is_read_back_and_later_keys_are_skipped() {
         let usage = Usage {
             uptime_ms: 1,
+            role_ms: Some(18),
             epoch: 2,
             looking_count: 3,
             requests: Timings { count: 4, total_us: 5 },

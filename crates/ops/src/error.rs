@@ -86,11 +86,13 @@ about! { AccessError CreateError DeleteError MultiError ReconfigError SetAclErro
 
 impl<T> PathContext<T> for Result<T, rookeeper_client::ReadError> {
     fn for_path(self, path: &str) -> CommandResult<T> {
-        self.map_err(|error| {
-            let code = error.code();
-            explain_refused_list(CommandError { code, ..request_error(code, &error, path) })
-        })
+        self.map_err(|error| read_error(&error, path))
     }
+}
+
+pub(crate) fn read_error(error: &rookeeper_client::ReadError, path: &str) -> CommandError {
+    let code = error.code();
+    explain_refused_list(CommandError { code, ..request_error(code, error, path) })
 }
 
 /// True if a read has failed because the server has no memory for its list of children. No other

@@ -2,7 +2,7 @@
 //!
 //! - `members/`: finds the members, parses `srvr` and `mntr`, and compares their trees.
 //! - `cluster/`: adds, removes and promotes members, and moves the leadership.
-//! - `subtree/`: walks, copies and exports subtrees.
+//! - `subtree/`: walks, copies, deletes and exports subtrees. Its walk and its writes serve all.
 //! - `undo/`: plans and applies the return of a subtree to an earlier moment.
 //! - `sessions/`: lists and closes the sessions of other clients.
 //! - `space/`: measures subtrees, finds old znodes and deletes them.
@@ -18,7 +18,9 @@ mod interim_acl;
 mod json;
 mod local;
 pub mod members;
+mod paths;
 mod permissions;
+mod pipeline;
 mod progress;
 mod session;
 pub mod sessions;

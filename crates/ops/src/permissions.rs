@@ -11,8 +11,8 @@ use formats::escape::escape_field;
 use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms, ReadError, Set};
 use tokio::sync::OnceCell;
 
+use crate::pipeline::{TASK_ITEMS, error_of, for_each};
 use crate::subtree::counters::interim_child;
-use crate::subtree::{error_of, for_each};
 use crate::{PathContext, Progress, request_error};
 
 const NAMES: [(i32, &str); 4] = [
@@ -57,7 +57,7 @@ pub(crate) fn is_open(acl: &[Acl<'_>], perms: i32) -> bool {
 }
 
 /// Fails if the client lacks one of the permissions. It changes no znode.
-pub(crate) async fn check(client: &Client, needs: Vec<Need>) -> CommandResult {
+pub(crate) async fn check(client: &Client, needs: impl IntoIterator<Item = Need>) -> CommandResult {
     refuse(&find_denied(client, needs).await?)
 }
 
@@ -76,27 +76,47 @@ pub(crate) fn refuse(denied: &[Need]) -> CommandResult {
 }
 
 /// Returns the permissions that the client lacks.
-pub(crate) async fn find_denied(client: &Client, needs: Vec<Need>) -> CommandResult<Vec<Need>> {
+pub(crate) async fn find_denied(
+    client: &Client,
+    needs: impl IntoIterator<Item = Need>,
+) -> CommandResult<Vec<Need>> {
     let verdicts = Arc::new(Verdicts::default());
-    let mut progress = Progress::new("checking permissions", needs.len());
-    let ask = |need| keep_denied(client.clone(), need, Arc::clone(&verdicts));
+    let mut needs = needs.into_iter().peekable();
+    let mut progress = Progress::new("checking permissions", needs.size_hint().0);
 
-    let results = for_each(&mut progress, needs, error_of, ask).await;
-    results.into_iter().filter_map(Result::transpose).collect()
+    let mut denied = Vec::new();
+    while needs.peek().is_some() {
+        let batch = Vec::from_iter(needs.by_ref().take(TASK_ITEMS));
+        let reads = client.metadata_each(batch.iter().map(|need| &need.path)).await;
+        progress.advance(batch.len(), 0);
+
+        let mut in_doubt = Vec::new();
+        for (need, read) in batch.into_iter().zip(reads) {
+            let acl = match read {
+                // The write itself reports that its znode is gone.
+                Err(ReadError::NoNode) => continue,
+                Err(ReadError::NoAuth) => Arc::default(),
+                read => read.for_path(&need.path)?.acl,
+            };
+            if !is_open(&acl, need.perms) {
+                in_doubt.push((need, acl));
+            }
+        }
+
+        let ask = |(need, acl)| keep_denied(client.clone(), need, acl, Arc::clone(&verdicts));
+        for result in for_each(&mut Progress::hidden(), in_doubt, error_of, ask).await {
+            denied.extend(result?);
+        }
+    }
+    Ok(denied)
 }
 
 async fn keep_denied(
     client: Client,
     Need { path, mut perms }: Need,
+    acl: Arc<Vec<Acl<'static>>>,
     verdicts: Arc<Verdicts>,
 ) -> CommandResult<Option<Need>> {
-    let acl = match client.acl(&path).await {
-        // The write itself reports that its znode is gone.
-        Err(ReadError::NoNode) => return Ok(None),
-        Err(ReadError::NoAuth) => Vec::new(),
-        read => read.for_path(&path)?.0,
-    };
-
     for (perm, _) in NAMES {
         let trial = || is_granted(&client, &path, perm);
         if perms & perm != 0

@@ -142,6 +142,7 @@ fn start_and_supervise(arguments: &Arguments) -> io::Result<()> {
         admin_addresses(arguments),
         (1..).zip(&addresses).map(|(id, address)| history_files(arguments, id, address)).collect(),
         arguments.java.is_some(),
+        arguments.listen_ip().is_loopback(),
     );
     if let Some(text) = listen::describe(&listen::addresses(arguments.listen_ip())) {
         outln!("{text}");

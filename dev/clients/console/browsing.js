@@ -75,5 +75,13 @@ module.exports = {
     await page.unroute("**/api/scan");
     await tab.press("Continue");
     await tab.see("h2", "Done: 10 results in 2,001 of 2,001 znodes");
+
+    // Back shows the results without a new search.
+    await page.locator("td a").first().click();
+    await tab.see(".detail", "Data version");
+    await page.route("**/api/scan", () => {});
+    await page.goBack();
+    await tab.see("h2", "Done: 10 results");
+    await page.unroute("**/api/scan");
   },
 };

@@ -75,7 +75,12 @@ module.exports = {
     await tab.type("New path", "/modes/ephemeral");
     await tab.press("Move");
     await tab.see("dialog", "/modes/ephemeral is ephemeral");
+    await tab.type("New path", "/modes/missing/target");
+    await tab.press("Move");
+    await tab.see("dialog", "create this parent first");
     await tab.type("New path", "/modes/target");
+    await tab.press("Move");
+    await tab.see("dialog", "This overwrites 1 znode");
     await tab.confirm("Move");
     assert.equal(cli.get("/modes/target"), "new");
     const acl = cli.run(["shell"], "sync /\ngetAcl /modes/target\n").toString();
@@ -177,8 +182,6 @@ module.exports = {
     await page.getByText("Add a user with a password").click();
     await tab.type("User", "super");
     await tab.type("Password", "test");
-    await tab.press("Add digest entry");
-    await tab.see(".acl-entry");
     await tab.press("Review changes");
     await tab.see("ins", "digest:super:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa");
     await tab.confirm("Save");

@@ -1,6 +1,8 @@
 // Scenarios for the history tab and its undo.
 
 const assert = require("node:assert/strict");
+const { once } = require("node:events");
+const net = require("node:net");
 const { commandLine, runScenarios } = require("./harness.js");
 
 /** @typedef {{ tab: import("./harness.js").Tab, page: import("playwright-core").Page }} Context */
@@ -14,6 +16,25 @@ const failureOf = (page, operation) =>
     const { call } = await import("/lib/api.js");
     return call(name, { path: "/app", to: "0x3" }).catch((error) => `${error.kind}: ${error.message}`);
   }, operation);
+
+/** Starts a console behind a proxy, which can let another client work just before the console's next multi. */
+async function startBehindDelay() {
+  const MULTI = 14;
+  /** @type {(() => void) | undefined} */
+  let work;
+  const proxy = net.createServer((client) => {
+    const server = net.connect(Number(servers.split(":")[1]), "127.0.0.1");
+    client.on("data", (bytes) => {
+      if (work && bytes.length >= 12 && bytes.readInt32BE(8) === MULTI) work = void work();
+    });
+    for (const socket of [client, server]) socket.on("error", () => {}).unref();
+    client.pipe(server).pipe(client);
+  });
+  await once(proxy.listen(0, "127.0.0.1").unref(), "listening");
+
+  const { url } = await commandLine(`127.0.0.1:${proxy.address().port}`).startConsole("--admin-url", adminUrl);
+  return { url, delayNextWrite: (/** @type {() => void} */ next) => (work = next) };
+}
 
 /** @type {Record<string, (context: Context) => Promise<void>>} */
 const scenarios = {
@@ -55,7 +76,7 @@ const scenarios = {
     await tab.press("Restore");
     await tab.see("dialog", /Versions, zxids and times will be new.*create\/app\/jobs\/a\/b/);
     await tab.see("dialog .target", `Ensemble: ${servers}`);
-    await tab.see("dialog", "Only missing znodes are created");
+    await tab.see("dialog", "Only missing znodes are restored");
     await tab.confirm("Apply");
     await tab.see("button:focus", "Undo to…");
     assert.equal(cli.get("/app/jobs/a/b"), "nightly");
@@ -64,6 +85,8 @@ const scenarios = {
   },
 
   async "a change after the plan stops the undo"({ tab, page }) {
+    await tab.go("/tree/app/db?history");
+    await tab.seeNo(".change", "/app/jobs");
     await page.locator(".change", { hasText: "setData" }).getByRole("button").click();
     await tab.see("dialog tr", /setData\/app\/db- host=<b>db2\+ host=db1/);
     await tab.see("dialog ins mark", "db1");
@@ -75,7 +98,6 @@ const scenarios = {
     assert.match(cli.get("/app/db"), /db3/);
     cli.create("/app/db/newer");
     await tab.press("Back");
-    await page.getByLabel("Delete newer znodes").check();
     await tab.press("Show plan");
     await tab.see("dialog tr", "delete/app/db/newer");
     await tab.confirm("Apply");
@@ -117,6 +139,54 @@ const scenarios = {
     await tab.confirm("Apply");
     assert.equal(cli.get("/pick/a/x"), "a/x");
     assert.equal(cli.run(["ls", "/pick"]).toString(), "a\nb\n");
+  },
+
+  async "an undo from a row takes back the later changes of the whole subtree"({ tab, page }) {
+    for (const name of ["a", "b/x"]) cli.create(`/later/${name}`, "old");
+    cli.run(["shell"], "set /later/a new\ndeleteall /later/b\ncreate /later/c\n");
+    await tab.go("/tree/later?history");
+    await page.locator(".change", { hasText: "setData/later/a" }).getByRole("button").click();
+    await tab.confirm("Apply");
+    assert.deepEqual(["/later/a", "/later/b/x"].map(cli.get), ["old", "old"]);
+    assert.equal(cli.run(["ls", "/later"]).toString(), "a\nb\n");
+  },
+
+  async "a deletion beside a busy client says how far it got, and its undo is whole"({ tab, page }) {
+    const values = Array.from({ length: 3000 }, (_, index) => `/values/${index}`);
+    const entries = ["", "/lock", "/values", ...values].map((path) => ({ path, text: path }));
+    cli.run(["import", "-", "/busy"], JSON.stringify(entries));
+
+    const { url, delayNextWrite } = await startBehindDelay();
+    await page.goto(`${url}#/tree/busy`);
+    await tab.signIn("digest", "super", "test");
+    await tab.seeNo("dialog");
+    await tab.see(".account", "super");
+    await tab.show("/busy");
+    await tab.press("Delete");
+    delayNextWrite(() => cli.run(["shell"], "create /busy/lock/new late\nset /busy/values/0 later\n"));
+    await tab.press("Delete 3,003 znodes");
+    await tab.see("dialog", /The deletion is incomplete.*3001 of 3003 znodes were deleted/s);
+    await tab.checkAccessibility();
+
+    await tab.press("Delete the rest…");
+    await tab.confirm("Delete 3 znodes");
+    await tab.press("Undo");
+    await tab.confirm("Apply");
+    await tab.see(".toast", "Restored 3,004 znodes in /busy");
+    assert.deepEqual(["/busy/lock/new", "/busy/values/0"].map(cli.get), ["late", "later"]);
+    await page.goto(consoleUrl);
+  },
+
+  async "a restore offers the deletes of an attempt that was interrupted"({ tab }) {
+    for (const name of ["a", "b"]) cli.create(`/twice/t/${name}`, name);
+    for (const path of ["/twice/t/a", "/twice/t"]) cli.run(["delete", "-r", path]);
+    await tab.go("/tree/twice?history");
+    await tab.press("Restore");
+    await tab.see("dialog .notice", "are left out: 1");
+    await tab.press("Include them");
+    await tab.see("dialog tr", "create/twice/t/a");
+    await tab.confirm("Apply");
+    await tab.see(".toast", /^Restored 3 znodes in \/twice\/t\.$/);
   },
 
   async "history, the plan and the search read GBK as the editor does"({ tab, page }) {

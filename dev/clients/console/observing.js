@@ -143,7 +143,11 @@ module.exports = {
   },
 
   async "the page says when the console is gone"({ tab, consoleProcess }) {
+    await tab.go("/cluster");
+    await tab.see(".summary", "degraded");
     consoleProcess.kill("SIGKILL");
     await tab.see(".banner", "The console does not respond");
+    await tab.see(".summary", "Healthunknown");
+    await tab.seeNo(".members", "leader");
   },
 };

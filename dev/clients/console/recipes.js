@@ -37,8 +37,15 @@ const LAYOUTS = [
   ["writers", true, [`a-__WRIT__${number(1)}`], /^Lock \/.*holdera-/],
   ["jobs", false, [`queue-|z|${number(1)}`, `queue-|a|${number(2)}`], /^Queue.*headqueue-\|z/],
   ["urgent", false, [`queue-10000000A${number(1)}`, `queue-100000002${number(2)}`], /headqueue-100000002/],
-  ["pool/leases", true, [`a-lease-${number(1)}`, `b-lease-${number(2)}`], /^Semaphore.*leasea-.*waitingb-/],
-  ["pool/locks", true, [`b-lock-${number(2)}`], /^Lock/],
+  ["pool/locks", true, [`b-lock-${number(2)}`, `c-lock-${number(3)}`]],
+  [
+    "pool/leases",
+    true,
+    [`a-lease-${number(1)}`, `b-lease-${number(2)}`],
+    /^Semaphore.*3 participants.*Requested.*leasea-.*waitingb-lock.*waitingc-lock/,
+  ],
+  ["kazoo", true, ["a".repeat(32)], /^Semaphore.*2 participants.*leaseaaaa.*waiting…__lock__/],
+  ["kazoo-__lock__", true, [`${"b".repeat(32)}__lock__${number(1)}`]],
   [
     "registry/Stock/providers",
     false,
@@ -86,6 +93,9 @@ const scenarios = {
       const cards = await page.locator(".recipe", { hasText: `/apps/${parent}` }).allTextContents();
       assert.match(cards.join(), expected ?? /^$/, parent);
     }
+    cli.start("lock", "/apps/appeared", "--timeout", "120", "--", "cat");
+    await tab.see(".recipe", "/apps/appeared");
+
     await tab.go("/recipes?under=/many");
     await tab.press("Show more");
     await tab.see(".recipe:nth-child(31)", "/many/31");

@@ -55,9 +55,12 @@ async function checkAnonymousHistory({ tab, page }, client) {
   const refusal = "An ACL hides a part of this subtree's history from you; sign in, or use rookeeper undo";
   await tab.see("dialog .notice", refusal);
   await tab.confirm("Cancel");
+  await tab.go("/tree/app/open?history");
+  await tab.seeNo(".notice", "hidden");
   await page.locator(".change", { hasText: "- before+ after" }).getByRole("button").click();
   await tab.confirm("Apply");
   assert.equal(client.get("/app/open"), "before");
+  await tab.go("/tree/app?history");
   await tab.signIn("digest", "ann", "password");
   await tab.seeNo("dialog");
   for (const number of [1, 2, 3, 4]) await tab.see(".change", `secret-${number}`);
@@ -88,6 +91,24 @@ const scenarios = {
     await tab.checkAccessibility();
   },
 
+  async "rows keep their places under the pointer"({ tab, page }) {
+    const readIds = () => page.locator("tbody tr td:first-child a[href*=sessions]").allInnerTexts();
+    await page.locator("tr", { hasText: "this tab" }).hover();
+    const before = await readIds();
+    const busy = cli.start("shell", "--auth", "digest:busy:secret");
+    busy.stdout.resume();
+    const timer = setInterval(() => busy.stdin.write("sync /\n".repeat(20)), 50);
+    try {
+      await tab.see("tr", "digest:busy");
+      assert.deepEqual((await readIds()).slice(0, before.length), before);
+      await page.mouse.move(0, 0);
+      await tab.see("tbody tr:first-child", "digest:busy");
+    } finally {
+      clearInterval(timer);
+      busy.stdin.end();
+    }
+  },
+
   async "a lock leads to its dead holder"({ tab, page }) {
     await tab.see("tr", "this tab");
     await tab.type("Filter", "/lock");
@@ -95,6 +116,10 @@ const scenarios = {
     await page.locator("tr", { hasText: "disconnected" }).locator("a").click();
     await tab.see(".card", /Ephemeral znodes\/lock\//);
     await tab.checkAccessibility();
+
+    await page.goBack();
+    assert.equal(await page.getByLabel("Filter").inputValue(), "/lock");
+    await page.goForward();
   },
 
   async "only the superuser closes a session"({ tab }) {

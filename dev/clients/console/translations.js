@@ -15,7 +15,7 @@ const MESSAGES = "lib/messages.zh.js";
 const NEUTRAL = /\b(Rookeeper|English|Authorization|Bearer|Content-Type|X-Rookeeper-Tab|zxid|gzip|zlib|ms|[KMGT]iB)\b/g;
 
 /** Kinds of recipes. They are identifiers, except in a place that is shown. */
-const KINDS = ["Dubbo", "Election", "Group", "Service"];
+const KINDS = ["Dubbo", "Election", "Group", "Semaphore", "Service"];
 
 /** The functions whose first argument is shown, and the properties that are shown. */
 const WIDGETS = /^(badge|button|card|confirm|emptyState|field|notice|option|toast|Dialog)$/;

@@ -6,7 +6,7 @@ use wire::CreateMode;
 
 use crate::commands::data::undo::undo_after;
 use crate::commands::runbooks::beside;
-use crate::commands::subtrees::interruptions::run_disturbed;
+use crate::commands::subtrees::interruptions::run_after_change;
 use crate::commands::subtrees::space::{DATE_CHANGES, create_all, open};
 
 /// Runs a cleanup, and returns the command that applies its undo.
@@ -14,14 +14,6 @@ fn clean(here: &Workspace, find: &str) -> String {
     here.stdout(DATE_CHANGES);
     let report = here.json(&format!("{find} --empty --mtime +0s --delete --yes --json"), 0);
     format!("{} --yes", report["undo"].as_str().unwrap())
-}
-
-/// Runs a command that must succeed, and `change` just before the command's write with this index.
-fn run_after_change(here: &Workspace, command: &str, write: usize, change: &str) {
-    let mut change = here.command(change);
-    let change = move |_| assert!(change.output().unwrap().status.success());
-    let (output, is_reached) = run_disturbed(here, command, write, change);
-    assert!(is_reached && output.status.success(), "{output:?}");
 }
 
 #[test]
@@ -80,7 +72,7 @@ fn missing_znodes_return_whatever_appears_or_vanishes_after_the_plan() {
     here.stdout("for name in a b c d/e/f; do rookeeper rm /t/$name; done");
 
     let change = "rookeeper create /t/a new; rookeeper create /t/c new; rookeeper rm -r /t/d";
-    run_after_change(&here, &format!("{undo} /t --missing-only --yes"), 0, change);
+    run_after_change(&here, &format!("{undo} /t --missing-only --yes"), 0, change, 0);
     assert_eq!(here.stdout("rookeeper ls -R /t"), before);
     assert_eq!(here.stdout("rookeeper get /t/a; rookeeper get /t/c"), "newnew");
     assert!(here.stdout("rookeeper create -s /t/a/n- ''").contains("n-0000000001"));
@@ -91,7 +83,7 @@ fn a_parent_that_has_vanished_returns_together_with_its_child() {
     let here = Workspace::new();
     let undo = undo_after(&here, "rookeeper create -p /t/a/x");
     here.stdout("rookeeper rm /t/a/x");
-    run_after_change(&here, &format!("{undo} /t --missing-only --yes"), 0, "rookeeper rm /t/a");
+    run_after_change(&here, &format!("{undo} /t --missing-only --yes"), 0, "rookeeper rm /t/a", 0);
 
     // Otherwise an application that removes empty parents could come between the two.
     let [parent, child] = ["/t/a", "/t/a/x"].map(|it| open(&here).get_data(it, false).unwrap().1);
@@ -119,7 +111,7 @@ fn a_forced_copy_overwrites_what_appears_after_its_plan() {
     );
 
     let change = "rookeeper create /to/a new; rookeeper rm /to/b";
-    run_after_change(&here, "rookeeper cp -f /from /to", 0, change);
+    run_after_change(&here, "rookeeper cp -f /from /to", 0, change, 0);
     here.stdout("rookeeper diff /from /to");
 }
 
@@ -128,6 +120,6 @@ fn a_recursive_delete_finishes_beside_a_consumer() {
     let here = Workspace::new();
     create_all(&mut open(&here), "/q /q/1 /q/2 /q/2/x /q/3");
 
-    run_after_change(&here, "rookeeper rm -r /q", 0, "rookeeper rm /q/1");
+    run_after_change(&here, "rookeeper rm -r /q", 0, "rookeeper rm /q/1", 0);
     assert_eq!(here.stdout("rookeeper ls /"), "zookeeper\n");
 }

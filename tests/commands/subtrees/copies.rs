@@ -211,3 +211,62 @@ fn an_export_replaces_its_file_only_when_it_is_complete() {
     assert_eq!(here.stdout(modes), "640\n600\n");
     here.stdout("cmp file new; rookeeper shell export /a /dev/stdout | cmp - new");
 }
+
+#[test]
+fn a_forced_copy_opens_no_protected_znode() {
+    let here = Workspace::new();
+    let owner = "--auth digest:u:p";
+    here.stdout(
+        "rookeeper create -p /from/a new; rookeeper create /from/b new; rookeeper create /to",
+    );
+    here.stdout(&format!("rookeeper create /to/a old --acl auth::cdrwa {owner}"));
+
+    for command in ["cp", "cp", "mv"] {
+        let script = format!("rookeeper {command} -f /from /to {owner}");
+        here.expect(&script, 0, "keep their restricted ACL, where the source's is open: /to/a\n");
+        here.expect("rookeeper get /to/a", 1, "permission denied");
+    }
+    assert_eq!(here.stdout(&format!("rookeeper get /to/a {owner}; rookeeper get /to/b")), "newnew");
+}
+
+#[test]
+fn a_copy_below_a_missing_parent_names_that_parent() {
+    let here = Workspace::new();
+    here.stdout("rookeeper create /a; rookeeper export /a a.json");
+    for command in ["cp /a", "mv /a", "import a.json"] {
+        let stderr = here.run(&format!("rookeeper {command} /no/such"), 1).stderr;
+        assert!(
+            stderr.ends_with(": /no\nnothing was written; create this parent first\n"),
+            "{stderr}"
+        );
+    }
+}
+
+#[test]
+fn a_copy_that_stops_says_how_much_it_has_written() {
+    let here = Workspace::with(|settings| settings.property("zookeeper.enforceQuota=true"));
+    here.stdout("rookeeper create -p /a/1/2/3/4; rookeeper create /small");
+    here.stdout("rookeeper shell setquota -N 4 /small");
+
+    here.expect("rookeeper cp /a /small/a", 1, "incomplete: 3 of 5 znodes were written; remove");
+    assert_eq!(here.stdout("rookeeper find /small --childless"), "/small/a/1/2\n");
+}
+
+#[test]
+fn nothing_differs_at_or_below_an_unreadable_znode() {
+    let here = Workspace::new();
+    here.stdout("for p in a/x/y a/x-z b/x/y; do rookeeper create -p /$p; done");
+    here.stdout("rookeeper shell setAcl /b/x world:anyone:c");
+
+    let outcome = here.run("rookeeper diff /a /b", 1);
+    assert_eq!(outcome.stdout, "< /x-z\n");
+    assert!(outcome.stderr.contains("not compared: "), "{}", outcome.stderr);
+}
+
+#[test]
+fn a_forced_copy_names_a_znode_that_it_opens() {
+    let here = Workspace::new();
+    here.stdout("rookeeper create --acl world:anyone:r /from new");
+    here.stdout("rookeeper create --acl ip:127.0.0.1:cdrwa /to old");
+    here.expect("rookeeper cp -f /from /to", 0, "opens these znodes to everyone: /to\n");
+}

@@ -89,19 +89,16 @@ fn java_follows_and_replays_a_counter_that_was_raised_in_one_step() -> Result<()
     Ok(())
 }
 
-// C-146
+// C-146, C-257
 #[test]
-fn a_copy_says_that_it_cannot_keep_a_ttl() -> Result<()> {
-    for kind in [Kind::rookeeper(), Kind::Java(Release::V3_9)] {
-        let server = Server::temporary(kind, |folder| {
-            Settings::new(folder).line("extendedTypesEnabled=true")
-        })?;
-        let output = run(&server, "create -t 600000 /ttl\nstat /ttl")?;
-        ensure!(output.contains("ephemeralOwner = 0x0"), "the TTL is visible: {output}");
-        for line in ["export /ttl", "cp /ttl /copy", "mv /ttl /moved"] {
-            let output = run(&server, line)?;
-            ensure!(output.contains("cannot keep a TTL"), "{line}: {output}");
-        }
+fn a_copy_says_that_apache_zookeeper_does_not_reveal_types() -> Result<()> {
+    let server = Server::temporary(Kind::Java(Release::V3_9), |folder| {
+        Settings::new(folder).line("extendedTypesEnabled=true")
+    })?;
+    run(&server, "create -t 600000 /ttl")?;
+    for line in ["export /ttl", "cp /ttl /copy", "mv /ttl /moved"] {
+        let output = run(&server, line)?;
+        ensure!(output.contains("does not reveal container and TTL znodes"), "{line}: {output}");
     }
     Ok(())
 }

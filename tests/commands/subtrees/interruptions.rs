@@ -125,6 +125,22 @@ pub(crate) fn run_disturbed(
     (output, is_signaled)
 }
 
+/// Runs a command, and the script `change` just before the command's write with this index. Returns
+/// the command's stderr.
+pub(crate) fn run_after_change(
+    here: &Workspace,
+    command: &str,
+    write: usize,
+    change: &str,
+    exit_code: i32,
+) -> String {
+    let mut change = here.command(change);
+    let change = move |_| assert!(change.output().unwrap().status.success());
+    let (output, is_reached) = run_disturbed(here, command, write, change);
+    assert!(is_reached && output.status.code() == Some(exit_code), "{output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
 /// A read-only queue with a gap in its numbers, below a parent that anyone may empty.
 const TREE: &str = r#"[
     {"path": "", "text": "root", "acl": ["world:anyone:dr"]},

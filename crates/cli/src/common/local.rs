@@ -99,8 +99,8 @@ impl MemberConfig {
     }
 
     /// What `du` and `find` may use of this server's machine.
-    pub(crate) fn for_walks(&self) -> ops::space::Member {
-        ops::space::Member::new(self.dirs.clone(), self.memory_limit_bytes)
+    pub(crate) fn for_walks(&self) -> ops::subtree::Member {
+        ops::subtree::Member::new(self.dirs.clone(), self.memory_limit_bytes)
     }
 
     /// Checks that the server accepts this user as its operator. A client would only keep retrying.
@@ -329,4 +329,16 @@ pub fn find_development_server(
         }
         Ok(None)
     })
+}
+
+/// The options with which `undo` finds the history, and is a local operator. This blocks.
+pub(crate) fn undo_options(connection: &ConnectionOptions) -> [String; 2] {
+    if connection.member.is_some() {
+        return connection.to_words();
+    }
+
+    match find_development_server(connection) {
+        Ok(None) => ["--config", "zoo.cfg"].map(str::to_owned),
+        _ => ["--server", split_chroot(&connection.server).0].map(str::to_owned),
+    }
 }

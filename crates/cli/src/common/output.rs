@@ -61,6 +61,55 @@ impl CommandOutput {
     }
 }
 
+/// Prints a line for each of many paths, or one JSON array of them, without holding the output.
+pub(crate) struct PathPrinter {
+    as_json: bool,
+    text: String,
+    is_first: bool,
+}
+
+impl PathPrinter {
+    /// The output is written in pieces of about this size.
+    const PIECE_BYTES: usize = 64 << 10;
+
+    pub(crate) fn new(as_json: bool) -> PathPrinter {
+        PathPrinter { as_json, text: String::from(if as_json { "[" } else { "" }), is_first: true }
+    }
+
+    /// Adds a path, escaped so that it cannot forge a row.
+    pub(crate) fn push(&mut self, path: &str) {
+        self.push_row(path, &[&escape_field(path)]);
+    }
+
+    /// Adds a path whose line consists of `parts`.
+    pub(crate) fn push_row(&mut self, path: &str, parts: &[&str]) {
+        if self.as_json {
+            self.text += if std::mem::take(&mut self.is_first) { "" } else { "," };
+            self.text += &escape_json(&Value::from(path).to_string());
+        } else {
+            self.text.extend(parts.iter().copied());
+            self.text.push('\n');
+        }
+
+        if self.text.len() >= PathPrinter::PIECE_BYTES {
+            self.flush();
+        }
+    }
+
+    pub(crate) fn finish(mut self) {
+        self.text += if self.as_json { "]\n" } else { "" };
+        self.flush();
+    }
+
+    fn flush(&mut self) {
+        match self.text.strip_suffix('\n') {
+            Some(lines) => print_line(lines),
+            None => write_output(self.text.as_bytes()),
+        }
+        self.text.clear();
+    }
+}
+
 /// Prints a znode's data: unchanged for a pipe or a file, and escaped for a terminal.
 pub(crate) fn print_data(data: &[u8]) {
     if !io::stdout().is_terminal() {

@@ -101,8 +101,8 @@ struct Undo {
     #[arg(long, conflicts_with = "prune")]
     missing_only: bool,
 
-    /// Only create what this session has deleted, and missing ancestors. With --config,
-    /// ROOKEEPER_SERVER then does not apply.
+    /// Only restore what this session has deleted, also where a client has put an empty znode since,
+    /// and missing ancestors. With --config, ROOKEEPER_SERVER then does not apply.
     #[arg(long, value_name = "SESSION", value_parser = parse_session_id, requires = "missing_only")]
     #[arg(conflicts_with = "prune")]
     deleted_by: Option<SessionId>,

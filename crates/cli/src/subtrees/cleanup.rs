@@ -6,12 +6,9 @@ use command::{CommandResult, eprint_line, outln};
 use formats::escape::{escape_field, escape_json};
 use inspect::history::show_time;
 use ops::space::{CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupOutcome, CleanupSummary, Group};
-use ops::undo::Chroot;
 use rookeeper_client::Client;
 use serde_json::json;
 
-use crate::common::connection::ConnectionOptions;
-use crate::common::local::find_development_server;
 use crate::common::output::show_bytes;
 use crate::common::session::Options;
 
@@ -147,17 +144,5 @@ fn print_undo(command: &str, options: &Options) {
     let has_security = settings.security.tls().is_some() || settings.security.sasl().is_some();
     if settings.local.is_none() && (settings.auth.is_some() || has_security) {
         print("On Java, or if you are no local operator, also add your options for TLS and login.");
-    }
-}
-
-/// The options with which `undo` finds the history, and is a local operator. This blocks.
-pub(super) fn undo_options(connection: &ConnectionOptions) -> [String; 2] {
-    if connection.member.is_some() {
-        return connection.to_words();
-    }
-
-    match find_development_server(connection) {
-        Ok(None) => ["--config", "zoo.cfg"].map(str::to_owned),
-        _ => ["--server", Chroot::strip(&connection.server)].map(str::to_owned),
     }
 }

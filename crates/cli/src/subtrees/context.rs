@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use command::{CommandError, CommandResult, eprint_line};
 use formats::escape::escape_field;
-use ops::subtree::{Counters, Skipped, ttl_notice};
+use ops::subtree::{Counters, Skipped};
 use rookeeper_client::Client;
 use serde_json::Value;
 
@@ -32,18 +32,10 @@ impl Context<'_> {
     pub(super) fn print_summary(&self, summary: Value) {
         CommandOutput::json_only(summary).print(self.prints_summary);
     }
-
-    pub(super) async fn report_ttls(&self) {
-        if let Some(notice) = ttl_notice(self.client).await {
-            notify(notice);
-        }
-    }
 }
 
-pub(super) fn report_skipped(skipped: &Skipped) -> CommandResult {
-    if let Some(notice) = skipped.counter_notice() {
-        notify(&notice);
-    }
+pub(super) fn report_skipped(skipped: &Skipped, is_move: bool) -> CommandResult {
+    skipped.notices(is_move).iter().for_each(|notice| notify(notice));
     if skipped.count > 0 {
         eprint_line(&format!("skipped {} ephemeral or unreadable znodes", skipped.count));
     }
@@ -109,8 +101,10 @@ pub(crate) struct CounterOptions {
 }
 
 impl CounterOptions {
-    pub(super) fn choose(&self) -> CommandResult<Counters> {
+    /// A move keeps all counters, because no source remains to have them.
+    pub(super) fn choose(&self, is_move: bool) -> CommandResult<Counters> {
         match (self.counters, self.no_counters) {
+            (false, false) if is_move => Ok(Counters::All),
             (false, false) => Ok(Counters::Sequential),
             (true, false) => Ok(Counters::All),
             (false, true) => Ok(Counters::None),

@@ -3,13 +3,15 @@
 use command::{CommandError, CommandResult, eprint_if_terminal, eprint_line};
 use ops::check_path;
 use ops::subtree::{
-    WriteOptions, Znodes, check_movable, check_source_deletable, check_target_outside,
+    Overwrite, WriteOptions, Znodes, check_movable, check_source_deletable, check_target_outside,
     delete_copied, read_subtree, write_subtree,
 };
 use serde_json::json;
 
 use super::context::{Context, CounterOptions, SubtreeCommand, notify, report_skipped};
 use crate::common::session::parse_path;
+
+const OVERWRITE_OPTION: &str = "-f";
 
 const ROOT_DIFFERS: &str =
     "/ keeps its own data and ACL, which differ; cp -f and import -f replace them";
@@ -41,20 +43,21 @@ impl Cp {
         let target = check_path(&self.target.path)?;
         check_target_outside(source, target)?;
 
-        let counters = self.target.counters.choose()?;
+        let counters = self.target.counters.choose(is_move)?;
         let (mut nodes, skipped) = read_subtree(context.client, source, counters).await?;
         if is_move {
             check_source_deletable(context.client, source, &nodes).await?;
         }
 
-        let count = self.target.write(context, &mut nodes).await?;
+        let count = self.target.write(context, &mut nodes, is_move.then_some(source)).await?;
         eprint_line(&format!("copied {count} znodes to {target}"));
-        report_skipped(&skipped)?;
+        report_skipped(&skipped, is_move)?;
         Ok((nodes, skipped.count))
     }
 }
 
-/// Copy a subtree, then delete the source unless it has ephemeral znodes.
+/// Copy a subtree with its types and counters, then delete the source unless it has ephemeral
+/// znodes.
 #[derive(clap::Args)]
 #[command(after_help = "Example:\n  rookeeper mv /app /old-app")]
 pub struct Mv {
@@ -70,11 +73,13 @@ impl SubtreeCommand for Mv {
         let (copied, skipped) = self.copy.copy(context, true).await?;
         if skipped > 0 {
             return Err(CommandError::new(format!(
-                "{source} was not deleted, because some znodes were not copied"
+                "{source} was not deleted, because some znodes were not copied; once its ephemeral \
+                 znodes are gone, repeat the move with -f"
             )));
         }
 
-        delete_copied(context.client, source, &copied).await?;
+        let counters = target.counters.choose(true)?;
+        delete_copied(context.client, source, &copied, counters, OVERWRITE_OPTION).await?;
         eprint_if_terminal(&format!("deleted {} znodes in subtree {source}", copied.len()));
         context.print_summary(json!({ "path": target.path, "moved": copied.len() }));
         Ok(())
@@ -102,16 +107,18 @@ impl Target {
         &self,
         context: &Context<'_>,
         znodes: &mut Znodes,
+        moved_from: Option<&str>,
     ) -> CommandResult<usize> {
         let options = WriteOptions {
-            overwrite: self.overwrites,
-            counters: self.counters.choose()?,
+            overwrite: if self.overwrites { Overwrite::Yes } else { Overwrite::No },
+            overwrite_option: OVERWRITE_OPTION,
+            moved_from,
+            counters: self.counters.choose(moved_from.is_some())?,
             notify: &notify,
             trace: &notify,
         };
         let written = write_subtree(context.client, &self.path, znodes, options).await?;
 
-        context.report_ttls().await;
         if written.root_differs {
             return Err(CommandError::new(ROOT_DIFFERS));
         }

@@ -10,7 +10,8 @@ use formats::connect_string::split_chroot;
 use formats::escape::{escape_field, escape_json};
 use inspect::history::show_time;
 use inspect::usage::{Files, Largest, Order, Usage};
-use ops::space::{Measured, Unreadable, measure};
+use ops::space::{Measured, measure};
+use ops::subtree::PathSample;
 use ops::undo::Chroot;
 use serde_json::json;
 use storage::DirectoryOptions;
@@ -116,7 +117,7 @@ impl Du {
         } else {
             print_table(&subtrees, omitted, &measured);
         }
-        measured.unreadable.check()?;
+        measured.unreadable.check_readable()?;
         Ok(ExitCode::SUCCESS)
     }
 
@@ -150,7 +151,7 @@ impl Du {
         }
         Ok(Measured {
             total: summary.total,
-            unreadable: Unreadable::default(),
+            unreadable: PathSample::default(),
             applications: summary.applications,
             chroot: Chroot::of("/"),
         })

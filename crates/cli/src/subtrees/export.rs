@@ -28,7 +28,7 @@ pub struct Export {
 
 impl SubtreeCommand for Export {
     async fn execute(&self, context: &Context<'_>) -> CommandResult {
-        let counters = self.counters.choose()?;
+        let counters = self.counters.choose(false)?;
         let file = self.file.as_ref().filter(|file| *file != "-");
         let mut export = export_file::begin(file.map(Path::new));
 
@@ -40,7 +40,6 @@ impl SubtreeCommand for Export {
         }
         let skipped = reader.finish();
         let notice = export.finish()?;
-        context.report_ttls().await;
 
         match file {
             None => export_file::print(&mut export).map_err(CommandError::new)?,
@@ -55,6 +54,6 @@ impl SubtreeCommand for Export {
         if let Some(notice) = notice {
             notify(&notice);
         }
-        report_skipped(&skipped)
+        report_skipped(&skipped, false)
     }
 }

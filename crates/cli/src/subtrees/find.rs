@@ -3,19 +3,16 @@
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use command::{CommandResult, eprint_line, write_output};
-use formats::escape::{escape_field, escape_json};
+use command::{CommandResult, eprint_line};
 use ops::space::{Cleanup, Filter, Found, Range, ZnodeType, find};
 use rookeeper_client::Client;
-use serde_json::Value;
 
-use super::cleanup::{DeleteOptions, undo_options};
+use super::cleanup::DeleteOptions;
 use super::wide_session::{with_wide_session, without_chroot};
 use crate::common::local::MemberConfig;
+use crate::common::local::undo_options;
+use crate::common::output::PathPrinter;
 use crate::common::session::{Options, parse_path};
-
-/// The output is written in pieces of about this size.
-const WRITE_BYTES: usize = 64 << 10;
 
 /// The options that may have a single dash, as in find(1).
 const SINGLE_DASH: [&str; 12] = [
@@ -172,7 +169,7 @@ impl Find {
                     "note: {in_doubt} more count as young, because their age is in doubt"
                 ));
             }
-            found.unreadable.check()
+            found.unreadable.check_readable()
         })?;
         Ok(ExitCode::SUCCESS)
     }
@@ -208,27 +205,14 @@ impl Find {
 }
 
 /// Prints a line for each path, or one JSON array. Returns the result of [`Found::visit`].
-async fn print_paths(client: &Client, found: &mut Found, as_json: bool) -> CommandResult<u64> {
-    let mut text = String::from(if as_json { "[" } else { "" });
-    let mut separator = "";
-    let print = |path: &str| {
-        if as_json {
-            text += std::mem::replace(&mut separator, ",");
-            text += &escape_json(&Value::from(path).to_string());
-        } else {
-            text += &escape_field(path);
-            text += "\n";
-        }
-
-        if text.len() >= WRITE_BYTES {
-            write_output(text.as_bytes());
-            text.clear();
-        }
-    };
-    let in_doubt = found.visit(client, print).await?;
-
-    text += if as_json { "]\n" } else { "" };
-    write_output(text.as_bytes());
+pub(crate) async fn print_paths(
+    client: &Client,
+    found: &mut Found,
+    as_json: bool,
+) -> CommandResult<u64> {
+    let mut printer = PathPrinter::new(as_json);
+    let in_doubt = found.visit(client, |path| printer.push(path)).await?;
+    printer.finish();
     Ok(in_doubt)
 }
 

@@ -28,11 +28,11 @@ impl SubtreeCommand for Import {
         let mut znodes = export::parse(open_input(file)?).map_err(|reason| {
             CommandError::new(format!("{file}: {reason}; nothing was imported"))
         })?;
-        if self.target.counters.choose()? == Counters::All && lacks_counters(&znodes) {
+        if self.target.counters.choose(false)? == Counters::All && lacks_counters(&znodes) {
             notify("the file was exported without --counters, so it lacks some counters");
         }
 
-        let count = self.target.write(context, &mut znodes).await?;
+        let count = self.target.write(context, &mut znodes, None).await?;
         eprint_line(&format!("imported {count} znodes under {target}"));
         context.print_summary(json!({ "path": target, "imported": count }));
         Ok(())

@@ -7,7 +7,7 @@ pub(crate) mod diff;
 mod du;
 pub(crate) mod export;
 mod export_file;
-mod find;
+pub(crate) mod find;
 pub(crate) mod import;
 pub(crate) mod tree;
 mod wide_session;

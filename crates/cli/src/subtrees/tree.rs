@@ -1,12 +1,11 @@
 //! `rookeeper tree`.
 
-use command::CommandResult;
-use ops::check_path;
-use ops::subtree::Subtree;
-use serde_json::{Value, json};
+use command::{CommandResult, outln};
+use formats::escape::escape_field;
+use ops::subtree::{Listing, Position};
 
 use super::context::{Context, SubtreeCommand};
-use crate::common::output::CommandOutput;
+use crate::common::output::PathPrinter;
 use crate::common::session::parse_path;
 
 /// Draw a subtree.
@@ -25,46 +24,46 @@ pub struct Tree {
 impl SubtreeCommand for Tree {
     async fn execute(&self, context: &Context<'_>) -> CommandResult {
         let depth = self.depth.unwrap_or(usize::MAX);
-        let root = check_path(&self.path)?;
-        let mut subtree = Subtree::load_to_depth(context.client, root, depth).await?;
-        let unreadable = subtree.skip_unreadable();
+        let listing = Listing::load_to_depth(context.client, &self.path, depth).await?;
 
-        let drawn = draw(&subtree, root, depth)?;
-        let count = drawn.len() - 1;
-        let mut output = CommandOutput::rows(drawn);
-        output.lines.push(format!("\n{count} znodes"));
-        output.print(context.prints_json);
-        unreadable.check()
+        let mut printer = PathPrinter::new(context.prints_json);
+        let count = draw(&listing, &mut printer);
+        printer.finish();
+        if !context.prints_json {
+            outln!("\n{count} znodes");
+        }
+        listing.unreadable.check_readable()
     }
 }
 
-/// Returns a row for each znode. It does not recurse, because a tree can be very deep.
-fn draw(subtree: &Subtree, root: &str, depth: usize) -> CommandResult<Vec<(String, Value)>> {
-    let mut drawn = vec![(root.to_owned(), json!(root))];
+/// Prints a row for each znode, and returns the number below the root. It does not recurse, because
+/// a tree can be very deep.
+fn draw(listing: &Listing, printer: &mut PathPrinter) -> usize {
+    let root = Position::default();
+    printer.push(listing.path(root));
 
-    // For each level above the next row: its margin, and the children that are still to come.
-    let mut levels = Vec::new();
-    if depth > 0 {
-        levels.push((String::new(), subtree.children(root)?.iter()));
-    }
-
-    while let Some((margin, children)) = levels.last_mut() {
+    // For each level above the next row: the length of its margin, and the children still to come.
+    let mut levels = vec![(0, listing.children(root).peekable())];
+    let mut margin = String::new();
+    let mut count = 0;
+    while let Some((margin_bytes, children)) = levels.last_mut() {
         let Some(child) = children.next() else {
             levels.pop();
             continue;
         };
 
-        let is_last = children.len() == 0;
+        let is_last = children.peek().is_none();
         let (branch, line) =
             if is_last { ("└── ", "    ") } else { ("├── ", "│   ") };
-        drawn.push((format!("{margin}{branch}{}", name(child)), json!(child)));
+        let path = listing.path(child);
+        margin.truncate(*margin_bytes);
+        printer.push_row(path, &[&margin, branch, &escape_field(name(path))]);
+        count += 1;
 
-        let margin = format!("{margin}{line}");
-        if levels.len() < depth {
-            levels.push((margin, subtree.children(child)?.iter()));
-        }
+        margin += line;
+        levels.push((margin.len(), listing.children(child).peekable()));
     }
-    Ok(drawn)
+    count
 }
 
 /// The last name of a path.

@@ -3,12 +3,12 @@
 use command::{CommandError, CommandResult, eprint_line};
 use formats::escape::escape_field;
 use ops::NodeContent;
-use ops::subtree::Subtree;
+use ops::subtree::Listing;
 use rookeeper_client::{Client, Event, State};
 use serde_json::json;
 
 use super::Operation;
-use crate::common::output::{CommandOutput, print_data};
+use crate::common::output::{CommandOutput, PathPrinter, print_data};
 use crate::common::session::{Options, parse_path};
 
 /// Print the data of a znode.
@@ -58,15 +58,14 @@ pub struct List {
 impl Operation for List {
     async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
-        let rows = |names: Vec<String>| {
-            CommandOutput::rows(names.into_iter().map(|name| (name.clone(), json!(name))))
-        };
-
         if self.recursive {
-            let mut subtree = Subtree::load(client, path).await?;
-            let unreadable = subtree.skip_unreadable();
-            rows(subtree.paths()?).print(options.json);
-            return unreadable.check();
+            let mut listing = Listing::load(client, path).await?;
+            listing.skip_unreadable();
+
+            let mut printer = PathPrinter::new(options.json);
+            listing.visit(|path| printer.push(path))?;
+            printer.finish();
+            return listing.unreadable.check_readable();
         }
 
         let mut children = client.children(path).await.map_err(|error| {
@@ -74,7 +73,8 @@ impl Operation for List {
         })?;
         children.names.sort();
 
-        let mut output = rows(children.names);
+        let rows = children.names.into_iter().map(|name| (name.clone(), json!(name)));
+        let mut output = CommandOutput::rows(rows);
         output.value = json!({ "path": path, "children": output.value });
         output.with_stat(&children.stat, false).print(options.json);
         Ok(())

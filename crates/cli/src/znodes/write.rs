@@ -5,14 +5,16 @@ use std::io::{self, IsTerminal, Read};
 use std::time::Duration;
 
 use command::{CommandError, CommandResult, eprint_line};
+use ops::PathContext;
 use ops::acl;
-use ops::subtree::{Subtree, delete_subtree};
+use ops::subtree::{DELETE_BATCH, Listing, delete_subtree, suggest_undo};
 use platform::terminal::END_OF_INPUT;
 use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
 
 use super::Operation;
 use crate::common::duration;
+use crate::common::local::undo_options;
 use crate::common::output::CommandOutput;
 use crate::common::session::{Options, parse_path};
 
@@ -257,9 +259,7 @@ impl Operation for Delete {
     async fn run(&self, client: &Client, options: &Options) -> CommandResult {
         let path = &self.path;
         let count = if self.recursive {
-            let paths = Subtree::load(client, path).await?.paths()?;
-            delete_subtree(client, &paths).await?;
-            paths.len()
+            delete_recursively(client, path, options).await?
         } else {
             client.delete(path).version(self.version.unwrap_or(-1)).await.map_err(|cause| {
                 let error = CommandError::request(path, cause.code(), &cause);
@@ -275,4 +275,43 @@ impl Operation for Delete {
         CommandOutput::json_only(json!({ "path": path, "deleted": count })).print(options.json);
         Ok(())
     }
+}
+
+/// Returns the number of deleted znodes. An error says how many are gone, and how they come back.
+async fn delete_recursively(
+    client: &Client,
+    path: &str,
+    options: &Options,
+) -> CommandResult<usize> {
+    client.sync(path).await.for_path(path)?;
+    let listing = Listing::load(client, path).await?;
+    let paths = listing.paths()?;
+    let undo = suggest_undo(client, path)?;
+    let describe_undo = async || {
+        let connection = options.connection.clone();
+        let source = tokio::task::spawn_blocking(move || undo_options(&connection)).await;
+        let undo = undo.clone().args(source.map_err(CommandError::new)?);
+        CommandResult::Ok(format!(
+            "to bring them back, run this on a member, beside its zoo.cfg, and then add --yes:\n  {undo}"
+        ))
+    };
+
+    // A signal can end a long deletion before it has reported anything.
+    let is_long = paths.len() > DELETE_BATCH;
+    if is_long {
+        let announcement = format!("deleting {} znodes; {}", paths.len(), describe_undo().await?);
+        announcement.lines().for_each(eprint_line);
+    }
+
+    let done = delete_subtree(client, &paths).await?;
+    let Some(error) = done.error.clone() else { return Ok(done.deleted) };
+    if !done.has_effect() {
+        return Err(error.with_line(&done.summary()));
+    }
+
+    let error = error.with_line(&format!(
+        "the deletion is incomplete: {}; repeat it to delete the rest",
+        done.summary()
+    ));
+    Err(if is_long { error } else { error.with_line(&describe_undo().await?) })
 }

@@ -67,6 +67,16 @@ pub struct SecureAddress {
 }
 
 impl Listen {
+    /// True if no other machine can reach a client port.
+    #[must_use]
+    pub fn is_on_loopback(&self) -> bool {
+        let is_confined =
+            !self.confined_to.is_empty() && self.confined_to.iter().all(IpAddr::is_loopback);
+        let plain = self.has_plain_port.then_some(self.ip);
+        let mut ips = plain.into_iter().chain(self.secure.map(|it| it.ip));
+        ips.all(|ip| ip.map_or(is_confined, |ip| ip.is_loopback()))
+    }
+
     pub(crate) fn read(settings: &Settings, ip: Option<IpAddr>, port: u16) -> Self {
         Self {
             ip,

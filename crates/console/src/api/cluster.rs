@@ -5,12 +5,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use ops::Login;
 use ops::members::{
     Divergences, Inspector, MemberCache, Members, Probe, Row, Seeds, WordError, assess,
     count_lacking_voters, find_tls_ports,
 };
 use ops::sessions::Surveyor;
+use ops::{ClientSettings, Login};
 use rookeeper_client::{Client, ConnectCause, Server};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -96,6 +96,13 @@ impl Cluster {
         Surveyor::new(inspector, self.seeds.clone())
     }
 
+    /// Like [`surveyor`](Self::surveyor), but its sessions keep the rights of this machine's address.
+    pub(super) fn local_surveyor(&self, login: Login) -> Surveyor {
+        let mut inspector = self.inspector.clone();
+        inspector.settings = ClientSettings { auth: None, login, ..inspector.settings };
+        Surveyor::new(inspector, self.seeds.clone())
+    }
+
     /// Returns why `client` is not connected. One that never was may send plaintext to a TLS port.
     pub(super) async fn explain_disconnect(&self, client: Option<&Client>) -> Option<String> {
         let failure = client?.last_connect_failure()?;
@@ -149,6 +156,11 @@ impl Cluster {
         for row in rows.iter().filter(|row| row.srvr.mode.is_serving()) {
             let Some(address) = &row.address else { continue };
             self.monitor.record_divergence(address, row.has_other_tree());
+        }
+
+        // The member may have been removed.
+        if rows.iter().any(|row| !row.srvr.mode.is_serving()) {
+            self.members.expire_soon();
         }
 
         let described: Vec<Value> = rows.iter().map(|row| describe_row(row, &readings)).collect();

@@ -1,8 +1,7 @@
 //! Measures a subtree, and refuses one that is too large to hold in memory.
 
-use futures_util::future::join_all;
-use futures_util::stream::{self, StreamExt};
 use ops::PathContext;
+use ops::subtree::{Detail, Entry, Found, Rules, Walk, WalkError};
 use rookeeper_client::{Acl, Client, ErrorCode, ReadError, RequestError};
 
 use crate::error::ApiError;
@@ -14,7 +13,8 @@ pub(super) struct Extent {
     /// Parents come before their children.
     pub(super) paths: Vec<String>,
     pub(super) data_bytes: usize,
-    path_bytes: usize,
+    /// The size of the paths, and of the ACLs if those were read.
+    name_bytes: usize,
     pub(super) ephemerals: usize,
     /// Znodes that this session may not list. Their descendants are not counted.
     pub(super) unreadable: usize,
@@ -39,36 +39,50 @@ pub(super) async fn measure_all(
     roots: &[&str],
     limits: &Limits,
 ) -> Result<Extent, ApiError> {
-    let root = subject(roots);
-    let paths = roots.iter().map(|it| (*it).to_owned()).collect();
-    let mut extent = Extent { paths, ..Extent::default() };
+    walk(client, roots, Detail::Stat, limits).await
+}
 
-    let mut next = 0;
-    while next < extent.paths.len() {
-        let batch = extent.paths[next..].iter().take(limits.reads_in_flight);
-        for listed in join_all(batch.map(|path| client.children(path))).await {
-            let parent = extent.paths[next].clone();
-            next += 1;
-            check_listing(client, &parent, listed.as_ref().err())?;
-            let children = match listed {
-                Err(ReadError::NoNode) if next > roots.len() => continue,
-                Err(ReadError::NoAuth) => {
-                    extent.unreadable += 1;
-                    continue;
-                }
-                listed => listed.for_path(&parent)?,
-            };
-
-            let names = children.names.iter();
-            let parent = parent.trim_end_matches('/');
-            extent.data_bytes += usize::try_from(children.stat.data_length).unwrap_or(0);
-            extent.ephemerals += usize::from(children.stat.ephemeral_owner != 0);
-            extent.path_bytes += names.clone().map(|it| parent.len() + 1 + it.len()).sum::<usize>();
-            check_size(root, extent.paths.len() + names.len(), extent.path_bytes, limits)?;
-            extent.paths.extend(names.map(|name| format!("{parent}/{name}")));
+async fn walk(
+    client: &Client,
+    roots: &[&str],
+    detail: Detail,
+    limits: &Limits,
+) -> Result<Extent, ApiError> {
+    for (root, stat) in roots.iter().zip(client.stat_each(roots).await) {
+        if stat != Err(ReadError::NoAuth) {
+            stat.for_path(root)?;
         }
     }
+
+    let rules = Rules { unsized_replies_max: limits.reads_in_flight, ..Rules::new(detail) };
+    let mut walk = Walk::start(client, roots, rules);
+    let mut extent = Extent::default();
+    let entry_bytes = |it: &Acl<'_>| size_of_val(it) + it.id.scheme().len() + it.id.name().len();
+    while let Some(Entry { path, found }) = walk.next().await.map_err(|it| explain(client, it))? {
+        if let Found::Znode(znode) = found {
+            extent.data_bytes += usize::try_from(znode.stat.data_length).unwrap_or(0);
+            extent.ephemerals += usize::from(znode.stat.ephemeral_owner != 0);
+            extent.name_bytes +=
+                znode.acl.iter().flat_map(|acl| acl.iter()).map(entry_bytes).sum::<usize>();
+        } else {
+            extent.unreadable += 1;
+        }
+
+        extent.name_bytes += path.len();
+        extent.paths.push(path);
+        let known = usize::try_from(walk.known).unwrap_or(usize::MAX);
+        check_size(subject(roots), known, extent.name_bytes, limits)?;
+    }
     Ok(extent)
+}
+
+fn explain(client: &Client, error: WalkError) -> ApiError {
+    if let WalkError::List(path, cause) = &error
+        && let Err(too_large) = check_listing(client, path, Some(cause))
+    {
+        return too_large;
+    }
+    command::CommandError::from(error).into()
 }
 
 /// Fails with the cause if the children of `path` were not listed because of their size.
@@ -103,22 +117,10 @@ pub(super) async fn check_content(
     roots: &[&str],
     limits: &Limits,
 ) -> Result<(), ApiError> {
-    let Extent { paths, data_bytes, path_bytes, .. } = measure_all(client, roots, limits).await?;
-    let root = subject(roots);
-    if data_bytes > limits.subtree_data_bytes {
+    let extent = walk(client, roots, Detail::Metadata, limits).await?;
+    if extent.data_bytes > limits.subtree_data_bytes {
         let limit = format!("{} MiB of data", limits.subtree_data_bytes >> 20);
-        return Err(ApiError::too_large(root, &limit));
-    }
-
-    let size = |it: &Acl<'_>| size_of_val(it) + it.id.scheme().len() + it.id.name().len();
-    let mut acls = stream::iter(&paths).map(|it| client.acl(it)).buffered(limits.reads_in_flight);
-    let mut name_bytes = path_bytes;
-    while let Some(read) = acls.next().await {
-        match read {
-            Err(ReadError::NoNode | ReadError::NoAuth) => {}
-            read => name_bytes += read?.0.iter().map(size).sum::<usize>(),
-        }
-        check_size(root, paths.len(), name_bytes, limits)?;
+        return Err(ApiError::too_large(subject(roots), &limit));
     }
     Ok(())
 }

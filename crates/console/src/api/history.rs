@@ -8,8 +8,10 @@ use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
 
 use super::charset::to_utf8;
-use super::extent::check_content;
+use super::extent::{check_content, measure};
+use super::subtree::roots;
 use super::timeline::{Timeline, shorten};
+use super::visibility::IS_HIDDEN;
 use super::{Api, Arguments, Reply};
 use crate::error::ApiError;
 use crate::limits::Limits;
@@ -27,6 +29,8 @@ struct PastQuery<'a> {
     to: Moment,
     /// Limits an undo to the znodes that this session has deleted.
     session: Option<SessionId>,
+    /// Otherwise, the subtrees in `path` that the tab must be allowed to see.
+    roots: &'a [&'a str],
 }
 
 impl Api {
@@ -40,21 +44,25 @@ impl Api {
         let limits = self.limits();
         self.scan(tab, client, move |source, all, mut visibility| {
             let bytes_max = limits.subtree_data_bytes;
-            let mut timeline = Timeline::new(&listing.selection.path, bytes_max);
+            let root = &listing.selection.path;
+            let mut timeline = Timeline::new(root, bytes_max);
+
+            // A later ACL hides earlier changes too, and hidden ones must not displace the others.
+            let checked_to =
+                visibility.as_mut().map(|it| it.read(source, root, since)).transpose()?;
+            let mut has_hidden = false;
             let mut summary =
                 source.changes_within(&listing, 2 * bytes_max, &mut |_, _| {}, &mut |change| {
-                    visibility.iter_mut().try_for_each(|it| it.follow(&change))?;
-                    timeline.add(change);
+                    let is_shown = visibility.as_ref().is_none_or(|it| it.shows(&change.path));
+                    has_hidden |= !is_shown;
+                    if is_shown && checked_to.is_none_or(|end| change.zxid <= end) {
+                        timeline.add(change);
+                    }
                     Ok(())
                 })?;
-
-            if let Some(mut visibility) = visibility {
-                visibility.read_state(source, &listing.selection, Moment::Zxid(summary.to.zxid))?;
-                if timeline.restrict(|path| visibility.shows(path)) {
-                    summary.notes.push(
-                        "some changes are hidden, because an ACL does not let you read them".into(),
-                    );
-                }
+            if has_hidden {
+                let note = "some changes are hidden, because an ACL does not let you read them";
+                summary.notes.push(note.into());
             }
 
             let (clients, problems) = Clients::read(all);
@@ -78,17 +86,21 @@ impl Api {
         let to = moment(arguments, "to")?;
         let session =
             arguments.has("deletedBy").then(|| deleting_session(arguments)).transpose()?;
-        let past = self.read_past(tab, client, PastQuery { path, to, session }, limits).await?;
+        let query = PastQuery { path, to, session, roots: &[path] };
+        let past = self.read_past(tab, client, query, limits).await?;
 
-        match check_content(client, &[path], limits).await {
-            Err(error) if error.kind == "NoNode" => {}
-            checked => checked?,
-        }
+        // A plan that only creates holds none of the present data.
+        let only_creates = arguments.flag("missingOnly");
+        let checked = match only_creates {
+            true => measure(client, path, &limits.for_paths()).await.map(drop),
+            false => check_content(client, &[path], limits).await,
+        };
+        checked.or_else(|error| if error.kind == "NoNode" { Ok(()) } else { Err(error) })?;
 
         let options = UndoOptions {
             prunes: arguments.flag("prune"),
-            only_creates: arguments.flag("missingOnly"),
-            keeps_values: true,
+            only_creates,
+            keeps_values: !only_creates,
             excluded: Vec::new(),
             allows_other_ensemble: false,
             has_same_id: false,
@@ -98,12 +110,29 @@ impl Api {
         if options.prunes && options.only_creates {
             return Err(ApiError::invalid("missingOnly excludes prune"));
         }
+        if session.is_some() && !options.only_creates {
+            return Err(ApiError::invalid("deletedBy needs missingOnly"));
+        }
 
         let plan = Plan::new(client, past, options).await.map_err(CommandError::from)?;
         let (mut reply, plan) = super::compute::on_thread(move || (describe(&plan), plan)).await?;
-        if arguments.has("fingerprint") && reply["fingerprint"] == arguments.text("fingerprint")? {
-            plan.apply(client).await?;
+
+        // Beside a busy application no plan would stay the same. But that of a session's deletes
+        // overwrites no data, and revives nothing else.
+        let is_confirmed = arguments
+            .text("fingerprint")
+            .is_ok_and(|shown| reply["fingerprint"] == shown || session.is_some());
+        if is_confirmed {
+            let preempted = plan.apply(client).await?;
             plan.check_complete()?;
+
+            let count = |actions: &[Action]| {
+                let znodes = plan.rows.chunk_by(|one, other| one.path == other.path);
+                znodes.filter(|rows| rows.iter().any(|it| actions.contains(&it.action))).count()
+            };
+            let planned = count(&[Action::Create, Action::SetData, Action::SetAcl]);
+            reply["created"] = planned.saturating_sub(preempted).into();
+            reply["preempted"] = (preempted + count(&[Action::Keep])).into();
             reply["isApplied"] = true.into();
         }
         Ok(reply)
@@ -120,10 +149,20 @@ impl Api {
     ) -> Reply {
         // A time, unlike this session's zxid, is also covered by a member that lags a little.
         let to = Moment::Time(wall_ms());
-        let query = PastQuery { path: arguments.path("path")?, to, session: None };
+        let roots = roots(arguments)?;
+        let read = async |path, roots| {
+            self.read_past(tab, client, PastQuery { path, to, session: None, roots }, limits).await
+        };
 
-        let (state, message) = match self.read_past(tab, client, query, limits).await {
-            Ok(_) => ("yes", None),
+        // The common parent of several subtrees may be too large, where each alone is not.
+        let path = if let [root] = roots[..] { root } else { arguments.path("path")? };
+        let (state, message) = match read(path, &roots).await.map(drop) {
+            Ok(()) => ("yes", None),
+            Err(ApiError { kind: "Failed", .. })
+                if roots.len() > 1 && read(roots[0], &roots[..1]).await.is_ok() =>
+            {
+                ("each", None)
+            }
             Err(ApiError { kind: "NoAuth", message }) => ("denied", Some(message)),
             Err(ApiError { kind: "Failed", message }) => ("no", Some(message)),
             Err(error) => return Err(error),
@@ -135,20 +174,29 @@ impl Api {
         &self,
         tab: &str,
         client: &Client,
-        PastQuery { path, to, session }: PastQuery<'_>,
+        PastQuery { path, to, session, roots }: PastQuery<'_>,
         limits: &Limits,
     ) -> Result<Past, ApiError> {
         let root = path.to_owned();
         let deleted_by = session.map(|session| DeletedBy { session, root: root.clone() });
         let chroot = Chroot::of(&self.ensemble.servers);
         let bytes_max = 2 * limits.subtree_data_bytes;
+        let roots = Vec::from_iter(roots.iter().map(|root| chroot.to_server(root)));
 
         self.scan(tab, client, move |source, _, visibility| {
-            let selection = Selection { path: chroot.to_server(&root), depth: Depth::Subtree };
             let deleted_by = deleted_by.as_ref();
             let scope = Scope { chroot: chroot.clone(), root: &root, deleted_by };
             let past = Past::read(source, scope, to, bytes_max, &mut |_, _| {})?;
-            visibility.map_or(Ok(()), |it| it.check_undo(source, selection, to)).map(|()| past)
+            let Some(mut visibility) = visibility else { return Ok(past) };
+
+            visibility.read(source, &chroot.to_server(&root), Some(to))?;
+            let is_shown = match past.deleted_paths() {
+                Some(mut paths) => paths.all(|path| visibility.shows(&chroot.to_server(path))),
+                None => roots.iter().all(|root| visibility.shows_subtree(root)),
+            };
+            // Otherwise an error of the plan would tell whether a hidden znode has existed.
+            let is_shown = is_shown && visibility.shows(&chroot.to_server(&root));
+            if is_shown { Ok(past) } else { Err(IS_HIDDEN.into()) }
         })
         .await
     }
@@ -174,7 +222,9 @@ fn describe(plan: &Plan) -> Value {
     // A busy parent gets newer children all the time, which matter only if they are deleted.
     let (kept, written): (Vec<_>, Vec<_>) =
         plan.rows.iter().partition(|it| it.action == Action::Keep);
-    written.iter().for_each(|it| hash.update(row(it).to_string()));
+    // Its counter keeps rising too, and an undo never lowers that.
+    let confirmed = written.iter().filter(|it| it.action != Action::Counter);
+    confirmed.for_each(|it| hash.update(row(it).to_string()));
 
     let mut diffs = 0..DIFFS_MAX;
     let with_diff = |it: &Row| {

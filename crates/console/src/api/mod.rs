@@ -6,6 +6,7 @@ mod arguments;
 mod charset;
 mod cluster;
 mod compute;
+mod deletions;
 mod diff;
 mod extent;
 mod helpers;
@@ -101,7 +102,13 @@ impl Api {
     }
 
     /// Runs an operation for the tab with the key `tab`.
-    pub(crate) async fn run(&self, operation: &str, tab: &str, arguments: &Arguments) -> Reply {
+    pub(crate) async fn run(
+        &self,
+        operation: &str,
+        tab: &str,
+        arguments: &Arguments,
+        is_proxied: bool,
+    ) -> Reply {
         match operation {
             "open" => return session::open(self, arguments).await,
             "close" => {
@@ -124,7 +131,10 @@ impl Api {
         }
 
         let client = client.ok_or_else(ApiError::refused)?;
-        let reply = self.run_in_session(operation, tab, &client, arguments).await;
+        let reply = match operation {
+            "close-session" => self.close_session(tab, &client, arguments, is_proxied).await,
+            _ => self.run_in_session(operation, tab, &client, arguments).await,
+        };
         if reply.as_ref().is_err_and(|error| error.kind == "AuthFailed") {
             self.tabs.record_refusal(tab);
         }
@@ -141,9 +151,7 @@ impl Api {
         let _turn = match operation {
             "get" | "set" | "set-acl" => Some(take_turn(&self.znode_turn).await?),
             "scan" | "previews" => Some(take_turn(&self.batch_turn).await?),
-            "word" | "sample" | "sessions" | "close-session" => {
-                Some(take_turn(&self.report_turn).await?)
-            }
+            "word" | "sample" | "sessions" => Some(take_turn(&self.report_turn).await?),
             _ => None,
         };
         let _list_turn = match operation {
@@ -160,7 +168,6 @@ impl Api {
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,
             "sessions" => self.list_sessions(tab, client, arguments).await,
-            "close-session" => self.close_session(tab, self.writable(client)?, arguments).await,
             "stats" => tree::stats(client, arguments).await,
             "children" => tree::children(client, arguments, limits).await,
             "scan" => tree::scan(client, arguments, limits).await,
@@ -192,6 +199,7 @@ impl Api {
             "export" => subtree::export(client, arguments, limits).await,
             "compare" => subtree::compare(client, arguments, limits).await,
             "preview-import" => subtree::preview_import(client, arguments, limits).await,
+            "preview-copy" => subtree::preview_copy(client, arguments, limits).await,
             "import" => subtree::import(self.writable(client)?, arguments, limits).await,
             "copy" => subtree::copy(self.writable(client)?, arguments, limits).await,
             "delete" => subtree::delete(self.writable(client)?, arguments, limits).await,

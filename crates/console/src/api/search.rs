@@ -33,13 +33,17 @@ impl Matcher {
     pub(super) fn parse(arguments: &Arguments, field: &str) -> Result<Option<Matcher>, ApiError> {
         let Ok(text) = arguments.text(field) else { return Ok(None) };
         if !arguments.flag("isRegex") {
-            return Ok(Some(Matcher::Lowercase(text.to_lowercase())));
+            return Ok(Some(Matcher::Lowercase(fold(text))));
         }
         let invalid = |why| ApiError::invalid(format!("invalid regular expression: {why}"));
         if text.len() > REGEX_LENGTH_MAX {
             return Err(invalid(format!("it has more than {REGEX_LENGTH_MAX} bytes")));
         }
-        let mut builder = RegexBuilder::new(text);
+
+        // The library ignores case only in ASCII, where the case of an escape such as `\W` matters.
+        let pattern: String =
+            text.chars().map(|it| if it.is_ascii() { it } else { fold_character(it) }).collect();
+        let mut builder = RegexBuilder::new(&pattern);
         builder.case_insensitive(true).multi_line(true).crlf(true).size_limit(COMPILED_BYTES_MAX);
         Ok(Some(Matcher::Regex(builder.build().map_err(|error| invalid(error.to_string()))?)))
     }
@@ -51,7 +55,7 @@ impl Matcher {
             let is_match = match self {
                 Matcher::Lowercase(pattern) => {
                     // The `?` of a pasted URL is not meant as a wildcard.
-                    let form = form.to_lowercase();
+                    let form = fold(form);
                     form.contains(pattern) || matches_pattern(&form, pattern)
                 }
                 Matcher::Regex(_) => self.search(form.into()).await?.is_some(),
@@ -88,18 +92,34 @@ impl Matcher {
 
     /// Returns the position of the first match, in characters.
     fn find(&self, text: &str) -> Option<Range<usize>> {
+        let folded = fold(text);
         let (start, matched) = match self {
             Matcher::Lowercase(wanted) => {
-                let folded = text.to_lowercase();
                 (folded[..folded.find(wanted)?].chars().count(), wanted.as_str())
             }
             Matcher::Regex(regex) => {
-                let found = regex.find(text)?;
-                (text[..found.start()].chars().count(), found.as_str())
+                let found = regex.find(&folded)?;
+                (folded[..found.start()].chars().count(), found.as_str())
             }
         };
         Some(start..start + matched.chars().count())
     }
+}
+
+/// Removes the differences of case. Each character stays one, so positions in the text are kept.
+fn fold(text: &str) -> String {
+    if text.is_ascii() {
+        text.to_ascii_lowercase()
+    } else {
+        text.chars().map(fold_character).collect()
+    }
+}
+
+/// Goes by way of the upper case, which joins pairs such as σ and ς.
+fn fold_character(character: char) -> char {
+    let mut upper = character.to_uppercase();
+    let upper = upper.next().filter(|_| upper.len() == 0).unwrap_or(character);
+    upper.to_lowercase().next().unwrap_or(upper)
 }
 
 #[cfg(test)]
@@ -113,5 +133,20 @@ mod tests {
         let matcher = Matcher::Lowercase("needle".into());
         assert_eq!(matcher.excerpt(data.as_bytes()), Some(expected));
         assert_eq!(matcher.excerpt(b"\xffhay"), None);
+    }
+
+    #[test]
+    fn case_is_ignored_in_every_script() {
+        for (pattern, is_regex, text, matched) in [
+            ("école\\W", true, "L'ÉCOLE!", "ÉCOLE!"),
+            ("[А-Я]+", true, "1 москва", "москва"),
+            ("ΟΔΟΣ$", true, "οδος", "οδος"),
+            ("ΟΔΟΣ", false, "İİ οδος", "οδος"),
+        ] {
+            let request = serde_json::json!({ "value": pattern, "isRegex": is_regex }).to_string();
+            let matcher = Matcher::parse(&Arguments::parse(request.as_bytes()).unwrap(), "value");
+            let excerpt = matcher.unwrap().unwrap().excerpt(text.as_bytes());
+            assert_eq!(excerpt.map(|[_, it, _]| it).as_deref(), Some(matched), "{pattern}");
+        }
     }
 }

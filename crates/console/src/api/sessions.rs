@@ -10,7 +10,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::session::check_accepted;
-use super::{Api, Arguments, Reply};
+use super::{Api, Arguments, Reply, take_turn};
 use crate::error::ApiError;
 
 const ROWS_MAX: usize = 200;
@@ -113,9 +113,19 @@ impl Api {
         tab: &str,
         client: &Client,
         arguments: &Arguments,
+        is_proxied: bool,
     ) -> Reply {
+        let client = self.writable(client)?;
         let id = session_id(arguments)?;
-        let surveyor = self.surveyor(tab, client).await?;
+        let _turn = take_turn(&self.report_turn).await?;
+        let mut surveyor = self.surveyor(tab, client).await?;
+
+        // Such a browser is on the machine of a developer's servers, and so may do what a local
+        // `rookeeper sessions close` may. All other requests stay without those rights.
+        if self.ensemble.is_local_only && !is_proxied {
+            surveyor = Rc::new(self.cluster.local_surveyor(self.tabs.login(tab)));
+        }
+
         match surveyor.close(id).await {
             Err(error) if error.code == Some(ErrorCode::NoAuth) => {
                 Err(error.advise(&format!("sign in, or run: rookeeper sessions close {id}")).into())

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use ops::subtree::{self, Counters, Difference, Skipped, WriteOptions, Znodes, export};
+use ops::subtree::{
+    self, Counters, Difference, Overwrite, Skipped, SubtreeReader, WriteOptions, Znodes, export,
+};
 use rookeeper_client::{Client, validate_path};
 use serde_json::{Value, json};
 use sha1::{Digest, Sha1};
@@ -25,13 +27,16 @@ const NOTICES_MAX: usize = 5;
 /// The subtrees of one request.
 const SELECTED_MAX: usize = 10_000;
 
+/// What an error calls the choice with which a copy is finished.
+const OVERWRITE_OPTION: &str = "the option to overwrite";
+
 /// The ancestors of a path, from the root down. The root has the empty path.
 fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     path.match_indices('/').map(|(end, _)| &path[..end])
 }
 
 /// The subtrees of a request: `path`, or its descendants that `selected` has, one on each line.
-fn roots(arguments: &Arguments) -> Result<Vec<&str>, ApiError> {
+pub(super) fn roots(arguments: &Arguments) -> Result<Vec<&str>, ApiError> {
     let path = arguments.path("path")?;
     if !arguments.has("selected") {
         return Ok(vec![path]);
@@ -56,7 +61,11 @@ fn roots(arguments: &Arguments) -> Result<Vec<&str>, ApiError> {
 }
 
 fn counters(arguments: &Arguments) -> Counters {
-    if arguments.flag("counters") { Counters::All } else { Counters::Sequential }
+    if arguments.flag("counters") || arguments.flag("isMove") {
+        Counters::All
+    } else {
+        Counters::Sequential
+    }
 }
 
 async fn read(
@@ -79,7 +88,8 @@ pub(super) async fn count(client: &Client, arguments: &Arguments, limits: &Limit
     }))
 }
 
-/// Deletes subtrees, unless they have more znodes than the user confirmed.
+/// Deletes subtrees, unless they have more znodes than the user confirmed. A deletion that stops
+/// partway has a `problem`, and can be undone as well.
 pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let roots = roots(arguments)?;
     for root in &roots {
@@ -94,16 +104,25 @@ pub(super) async fn delete(client: &Client, arguments: &Arguments, limits: &Limi
         return Err(ApiError::new("BadVersion", message));
     }
 
-    // The reads above have seen every znode that is deleted, so an undo to this zxid has them all.
     let before = client.last_zxid();
-    subtree::delete_subtree(client, &paths).await?;
-
     let session = client.status().session.map(|id| format!("{:#x}", id.0));
-    Ok(json!({ "znodes": paths.len(), "before": before.to_string(), "session": session }))
+    let done = subtree::delete_subtree(client, &paths).await?;
+
+    let problem = match done.error.clone().map(|error| error.with_line(&done.summary())) {
+        Some(error) if !done.has_effect() => return Err(error.into()),
+        problem => problem.map(|error| ApiError::from(error).message),
+    };
+    Ok(
+        json!({ "znodes": done.deleted, "problem": problem, "before": before.to_string(), "session": session }),
+    )
 }
 
-/// Copies a subtree. With `isMove`, then deletes the source.
-pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
+/// Reads the source of a copy or a move.
+async fn read_source(
+    client: &Client,
+    arguments: &Arguments,
+    limits: &Limits,
+) -> Result<(Znodes, Skipped), ApiError> {
     let source = arguments.path("path")?;
     let target = arguments.path("target")?;
     let is_move = arguments.flag("isMove");
@@ -113,25 +132,41 @@ pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits
         checked.map_err(|error| ApiError::invalid(error.text))?;
     }
 
-    let (mut znodes, skipped) = read(client, source, counters(arguments), limits).await?;
+    let (znodes, skipped) = read(client, source, counters(arguments), limits).await?;
     if is_move && skipped.count > 0 {
         let message = format!("{source} has ephemeral or unreadable znodes; nothing was moved");
         return Err(ApiError::new("Failed", message));
     }
+    Ok((znodes, skipped))
+}
+
+pub(super) async fn preview_copy(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
+    let (znodes, _) = read_source(client, arguments, limits).await?;
+    preview(client, arguments.path("target")?, znodes, limits).await
+}
+
+/// Copies a subtree. With `isMove`, then deletes the source.
+pub(super) async fn copy(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
+    let source = arguments.path("path")?;
+    let is_move = arguments.flag("isMove");
+    let (mut znodes, skipped) = read_source(client, arguments, limits).await?;
     if is_move {
         subtree::check_source_deletable(client, source, &znodes).await?;
     }
 
-    let notices = Vec::from_iter(skipped.counter_notice());
-    let mut reply = write(client, target, &mut znodes, arguments, notices, limits).await?;
+    let target = arguments.path("target")?;
+    let mut reply =
+        write(client, target, &mut znodes, arguments, skipped.notices(is_move), limits).await?;
     if is_move {
-        subtree::delete_copied(client, source, &znodes).await?;
+        subtree::delete_copied(client, source, &znodes, Counters::All, OVERWRITE_OPTION).await?;
     }
     reply["skipped"] = skipped.count.into();
+    reply["unreadable"] = skipped.unreadable.into();
     Ok(reply)
 }
 
-/// Writes the znodes. The reply has `notices` and those of the write.
+/// Writes the znodes. It overwrites only a target that the preview saw in full and that is
+/// unchanged. The reply has `notices` and those of the write.
 async fn write(
     client: &Client,
     target: &str,
@@ -143,6 +178,11 @@ async fn write(
     let path_bytes = znodes.paths().map(|below| target.len() + below.len()).sum();
     check_size("the copy", znodes.len(), path_bytes, limits)?;
 
+    let previewed = match arguments.flag("overwrite") {
+        true => Some(read_previewed(client, target, znodes, arguments, limits).await?),
+        false => None,
+    };
+
     let notices = RefCell::new(notices);
     let omitted = Cell::new(0);
     let notify = |notice: &str| match &mut *notices.borrow_mut() {
@@ -152,16 +192,20 @@ async fn write(
     // The page gets no reply if this process is killed, so interim ACLs are named on stderr.
     let trace = |line: &str| command::eprint_line(&format!("console: {}", line.escape_debug()));
 
-    let overwrite = arguments.flag("overwrite");
-    let counters = counters(arguments);
-    let options = WriteOptions { overwrite, counters, notify: &notify, trace: &trace };
+    let options = WriteOptions {
+        overwrite: previewed.as_ref().map_or(Overwrite::No, Overwrite::Previewed),
+        overwrite_option: OVERWRITE_OPTION,
+        moved_from: arguments.flag("isMove").then(|| arguments.path("path")).transpose()?,
+        counters: counters(arguments),
+        notify: &notify,
+        trace: &trace,
+    };
     let written = subtree::write_subtree(client, target, znodes, options).await?;
 
     let mut notices = notices.into_inner();
     if let more @ 1.. = omitted.get() {
         notices.push(format!("and {more} more notices"));
     }
-    notices.extend(subtree::ttl_notice(client).await.map(str::to_owned));
     let skipped = usize::from(written.root_differs);
     Ok(json!({ "znodes": written.count, "skipped": skipped, "notices": notices }))
 }
@@ -175,18 +219,25 @@ pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limi
     check_content(client, &roots, limits).await?;
     let mut znodes = BTreeMap::new();
     let mut skipped = 0;
+    let mut unreadable = 0;
     let mut notices = Vec::new();
     let mut bytes = 0;
     for root in roots {
         let prefix = &root.trim_end_matches('/')[base.len()..];
-        let mut reader = subtree::SubtreeReader::open(client, root, counters).await?;
+        let mut reader = SubtreeReader::open(client, root, counters).await?;
         while let Some((below, copy)) = reader.next().await? {
             znodes.insert(format!("{prefix}{below}"), copy);
         }
 
         let left_out = reader.finish();
         skipped += left_out.count;
-        notices.extend(left_out.counter_notice().filter(|_| notices.len() < NOTICES_MAX));
+        unreadable += left_out.unreadable;
+        for notice in left_out.notices(false) {
+            if notices.len() < NOTICES_MAX && !notices.contains(&notice) {
+                notices.push(notice);
+            }
+        }
+
         for below in ancestors(prefix) {
             if znodes.contains_key(below) {
                 continue;
@@ -203,6 +254,7 @@ pub(super) async fn export(client: &Client, arguments: &Arguments, limits: &Limi
     let (text, notice) = export::format(&znodes)?;
     notices.extend(notice);
     let mut reply = json!({ "znodes": znodes.len(), "skipped": skipped, "notices": notices });
+    reply["unreadable"] = unreadable.into();
     reply["text"] = text.into();
     Ok(reply)
 }
@@ -215,75 +267,98 @@ pub(super) fn parse_file(arguments: &Arguments, limits: &Limits) -> Result<Znode
     Ok(znodes)
 }
 
-/// Reads the target of an import, which need not exist. Also returns the number of skipped znodes.
-async fn read_target(
-    client: &Client,
-    path: &str,
-    limits: &Limits,
-) -> Result<(Znodes, usize), ApiError> {
+/// Reads the target of a copy, which need not exist. Fails unless a preview can show all of it.
+async fn read_target(client: &Client, path: &str, limits: &Limits) -> Result<Znodes, ApiError> {
+    subtree::check_parent(client, path).await?;
     match read(client, path, Counters::None, limits).await {
-        Err(error) if error.kind == "NoNode" => Ok((Znodes::default(), 0)),
-        read => read.map(|(znodes, skipped)| (znodes, skipped.count)),
+        Err(error) if error.kind == "NoNode" => Ok(Znodes::default()),
+        Ok((_, skipped)) if skipped.unreadable > 0 => {
+            let message = format!("{path} has znodes that cannot be listed; nothing was written");
+            Err(ApiError::new("NoAuth", message))
+        }
+        read => read.map(|(znodes, _)| znodes),
     }
 }
 
-/// Hashes the paths and data versions of a subtree.
-fn fingerprint(root: &str, znodes: &Znodes) -> String {
+/// Hashes the state of the `existing` znodes that `wanted` would overwrite.
+fn fingerprint(existing: &Znodes, wanted: &Znodes) -> String {
     let mut hash = Sha1::new();
-    for (path, version) in subtree::source_versions(root, znodes) {
-        hash.update(format!("{path}\0{version}\0"));
+    for (below, node) in existing.iter().filter(|(below, _)| wanted.get(below).is_some()) {
+        hash.update(format!("{below}\0{:?}\0", node.revision));
     }
     BASE64.encode(hash.finalize())
 }
 
-/// Writes a file. It overwrites only a target that the preview saw in full and that is unchanged.
+/// Reads the target of a copy, and fails unless it is what the preview has shown.
+async fn read_previewed(
+    client: &Client,
+    path: &str,
+    wanted: &Znodes,
+    arguments: &Arguments,
+    limits: &Limits,
+) -> Result<Znodes, ApiError> {
+    let existing = read_target(client, path, limits).await?;
+    if fingerprint(&existing, wanted) != arguments.text("fingerprint")? {
+        let message = format!("{path} changed after the preview; nothing was written");
+        return Err(ApiError::new("BadVersion", message));
+    }
+    Ok(existing)
+}
+
 pub(super) async fn import(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
     let path = arguments.path("path")?;
-    if arguments.flag("overwrite") {
-        client.sync(path).await?;
-        let (existing, skipped) = read_target(client, path, limits).await?;
-        if skipped > 0 {
-            let message =
-                format!("{path} has ephemeral or unreadable znodes; nothing was imported");
-            return Err(ApiError::new("Failed", message));
-        }
-        if fingerprint(path, &existing) != arguments.text("fingerprint")? {
-            let message = format!("{path} changed after the preview; nothing was imported");
-            return Err(ApiError::new("BadVersion", message));
-        }
-    }
-
     write(client, path, &mut parse_file(arguments, limits)?, arguments, Vec::new(), limits).await
 }
 
-/// Lists what a file would create (`right`) and change (`other`) at `path`.
 pub(super) async fn preview_import(
     client: &Client,
     arguments: &Arguments,
     limits: &Limits,
 ) -> Reply {
-    let path = arguments.path("path")?;
-    let file = parse_file(arguments, limits)?;
-    let (existing, skipped) = read_target(client, path, limits).await?;
-    let mut differences = subtree::differences(&existing, &file, false);
+    preview(client, arguments.path("path")?, parse_file(arguments, limits)?, limits).await
+}
+
+/// Lists what `wanted` would create (`right`) and change (`other`) at `path`.
+async fn preview(client: &Client, path: &str, mut wanted: Znodes, limits: &Limits) -> Reply {
+    let existing = read_target(client, path, limits).await?;
+    wanted.omit_open_acls();
+
+    let mut differences = subtree::differences(&existing, &wanted);
     differences.retain(|(_, how)| *how != Difference::OnlyLeft);
-    let mut reply = describe_differences(&differences, file.len(), skipped);
-    reply["existing"] = file.paths().filter_map(|below| existing.get(below)).count().into();
-    reply["fingerprint"] = fingerprint(path, &existing).into();
-    Ok(reply)
+    let rows = differences.iter().take(DIFFERENCES_MAX).map(|(path, how)| describe(path, *how));
+    Ok(json!({
+        "differences": rows.collect::<Value>(),
+        "total": differences.len(),
+        "znodes": wanted.len(),
+        "existing": wanted.paths().filter_map(|below| existing.get(below)).count(),
+        "fingerprint": fingerprint(&existing, &wanted),
+    }))
 }
 
 pub(super) async fn compare(client: &Client, arguments: &Arguments, limits: &Limits) -> Reply {
-    let (left, skipped) = read(client, arguments.path("path")?, Counters::All, limits).await?;
-    let (right, right_skipped) =
-        read(client, arguments.path("target")?, Counters::All, limits).await?;
-    let differences = subtree::differences(&left, &right, arguments.flag("counters"));
-    Ok(describe_differences(&differences, right.len(), skipped.count + right_skipped.count))
+    let open = async |name| {
+        let root = arguments.path(name)?;
+        check_content(client, &[root], limits).await?;
+        Ok::<_, ApiError>(SubtreeReader::open(client, root, Counters::All).await?)
+    };
+    let readers = [open("path").await?, open("target").await?];
+
+    let mut rows = Vec::new();
+    let mut total = 0;
+    let report = |path: &str, how, _| {
+        rows.extend((total < DIFFERENCES_MAX).then(|| describe(path, how)));
+        total += 1;
+    };
+    let [left, right] =
+        subtree::stream_differences(readers, arguments.flag("counters"), report).await?;
+    Ok(json!({
+        "differences": rows,
+        "total": total,
+        "skipped": left.count + right.count,
+        "unreadable": left.unreadable + right.unreadable,
+    }))
 }
 
-fn describe_differences(all: &[(&str, Difference)], znodes: usize, skipped: usize) -> Value {
-    let first = all.iter().take(DIFFERENCES_MAX);
-    let first: Vec<_> =
-        first.map(|(path, how)| json!({ "path": path, "is": how.name() })).collect();
-    json!({ "differences": first, "total": all.len(), "znodes": znodes, "skipped": skipped })
+fn describe(path: &str, how: Difference) -> Value {
+    json!({ "path": path, "is": how.name() })
 }

@@ -46,10 +46,39 @@ impl Change {
         }
         changes
     }
+
+    /// How long ago the change was, if the member that it concerns tells that.
+    pub(super) fn age_ms(&self, now: &Reading) -> Option<u64> {
+        let uptime_ms = now.metrics.and_then(|it| it.uptime_ms);
+        match (self, &now.usage) {
+            (Change::Restart | Change::Role(Mode::Standalone), _) => uptime_ms,
+            (_, Some(usage)) => usage.role_ms,
+            // A Java member counts its uptime from the start of its role.
+            (_, None) => uptime_ms,
+        }
+    }
+}
+
+/// When something has happened, in milliseconds since 1970.
+#[derive(Clone, Copy)]
+pub(super) struct Time {
+    /// The time itself, or the latest that it can be.
+    pub(super) latest_ms: i64,
+    /// The time of the sample before, if no member has told the time itself.
+    pub(super) earliest_ms: Option<i64>,
+}
+
+impl Time {
+    /// Narrows the time between two samples to the age that a member has reported, if that fits.
+    pub(super) fn narrow(self, age_ms: Option<u64>) -> Time {
+        let exact_ms = age_ms.and_then(|age_ms| self.latest_ms.checked_sub_unsigned(age_ms));
+        let fits = |ms: &i64| self.earliest_ms.is_some_and(|earliest_ms| earliest_ms <= *ms);
+        exact_ms.filter(fits).map_or(self, |latest_ms| Time { latest_ms, earliest_ms: None })
+    }
 }
 
 struct Event {
-    time_ms: i64,
+    time: Time,
     change: Change,
     /// `None` for an election whose winner was not sampled.
     member: Option<MemberName>,
@@ -66,7 +95,8 @@ impl Event {
         };
 
         json!({
-            "timeMs": self.time_ms,
+            "timeMs": self.time.latest_ms,
+            "earliestMs": self.time.earliest_ms,
             "kind": kind,
             "id": self.member.as_ref().and_then(|it| it.id),
             "address": self.member.as_ref().map(|it| &it.address),
@@ -81,11 +111,17 @@ impl Event {
 pub(super) struct Events(VecDeque<Event>);
 
 impl Events {
-    pub(super) fn add(&mut self, time_ms: i64, change: Change, member: Option<&MemberName>) {
+    pub(super) fn add(&mut self, time: Time, change: Change, member: Option<&MemberName>) {
         if self.0.len() == EVENTS_MAX {
             self.0.pop_front();
         }
-        self.0.push_back(Event { time_ms, change, member: member.cloned() });
+
+        // The members of one sample may tell times in any order.
+        let is_later = |other: &&Event| {
+            other.time.earliest_ms.unwrap_or(other.time.latest_ms) > time.latest_ms
+        };
+        let later = self.0.iter().rev().take_while(is_later).count();
+        self.0.insert(self.0.len() - later, Event { time, change, member: member.cloned() });
     }
 
     /// Names the winner of an election that was first seen only at its followers. Returns false
@@ -107,7 +143,8 @@ impl Events {
 
     /// The latest events of the retention period, newest first, and the number of all.
     pub(super) fn describe(&self, now_ms: i64) -> (Value, usize) {
-        let recent = self.0.iter().rev().filter(|event| event.time_ms >= now_ms - RETENTION_MS);
+        let recent =
+            self.0.iter().rev().filter(|event| event.time.latest_ms >= now_ms - RETENTION_MS);
         (recent.clone().take(LISTED_MAX).map(Event::describe).collect(), recent.count())
     }
 }

@@ -4,7 +4,7 @@ use formats::usage::Timings;
 use ops::members::Mode;
 use serde_json::{Value, json};
 
-use super::events::{Change, Events};
+use super::events::{Change, Events, Time};
 use super::reading::{MemberName, Reading};
 use super::series::{Measure, RETENTION_MS, Resolution, Series};
 
@@ -141,6 +141,7 @@ impl Store {
         readings: &[Reading],
         places: &[usize],
     ) {
+        let time = Time { latest_ms: time_ms, earliest_ms: Some(time_ms - elapsed_ms) };
         let epoch = readings.iter().filter_map(Reading::epoch).max();
         let leads = |it: &Reading| it.srvr.mode == Mode::Leader && it.epoch() == epoch;
         let leader = readings.iter().position(leads).map(|index| places[index]);
@@ -164,14 +165,18 @@ impl Store {
                     _ => false,
                 };
                 if !is_implied {
-                    self.events.add(time_ms, change, Some(name));
+                    self.events.add(time.narrow(change.age_ms(reading)), change, Some(name));
                 }
             }
         }
 
         // An election follows the outage that has caused it.
         if let Some(epoch) = election {
-            self.events.add(time_ms, Change::Election(epoch), winner);
+            // No member serves in an epoch before its leader does.
+            let election = Change::Election(epoch);
+            let serving = readings.iter().filter(|it| it.epoch() == Some(epoch));
+            let age_ms = serving.filter_map(|it| election.age_ms(it)).max();
+            self.events.add(time.narrow(age_ms), election, winner);
         }
     }
 
@@ -209,7 +214,8 @@ impl Store {
             return;
         };
         if is_diverged && !member.is_diverged {
-            self.events.add(time_ms, Change::Diverged, Some(&member.name));
+            let found = Time { latest_ms: time_ms, earliest_ms: None };
+            self.events.add(found, Change::Diverged, Some(&member.name));
         }
         member.is_diverged = is_diverged;
     }
@@ -425,6 +431,24 @@ mod tests {
             bench.sample(&[as_rookeeper(follower("r"), usage), java]);
         }
         assert_eq!(bench.events(), ["restart r", "rejoin j", "rejoin r", "rejoin j"]);
+    }
+
+    #[test]
+    fn an_event_has_the_members_own_time_or_else_the_times_of_both_samples() {
+        let survivor = |mode, epoch, role_ms| {
+            let usage = Usage { epoch, role_ms, uptime_ms: 99_000, ..Usage::default() };
+            as_rookeeper(member("a", mode, epoch), usage)
+        };
+        let mut bench = Bench::new();
+        bench.sample(&[survivor(Mode::Follower, 1, None), member("b", Mode::Leader, 1)]);
+        bench.sample(&[survivor(Mode::Leader, 2, Some(7500)), member("b", Mode::Down, 0)]);
+
+        let age_ms = |time: &Value| time.as_i64().map(|ms| bench.now.wall_ms - ms);
+        let events = bench.describe(1)["events"].take();
+        let ages =
+            [0, 1].map(|it| [age_ms(&events[it]["earliestMs"]), age_ms(&events[it]["timeMs"])]);
+        assert_eq!(bench.events(), ["role b down", "election a 2"]);
+        assert_eq!(ages, [[None, Some(7500)], [Some(10_000), Some(0)]]);
     }
 
     #[test]

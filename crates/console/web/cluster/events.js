@@ -10,6 +10,7 @@ import { isServing, memberName, stateName } from "./monitor.js";
 /**
  * @typedef {object} Mark
  * @property {number} timeMs
+ * @property {number | null} earliestMs Null if the time is exact.
  * @property {string} text
  * @property {string} label A short form of the text.
  * @property {string} tone
@@ -22,7 +23,7 @@ const WEIGHTS = { accent: 2, bad: 2, warn: 1, good: 0 };
 /** @param {ClusterEvent} event @returns {Mark} */
 export function toMark(event) {
   const { text, label = text, tone } = describe(event);
-  return { timeMs: event.timeMs, text, label, tone, weight: WEIGHTS[tone] ?? 0 };
+  return { timeMs: event.timeMs, earliestMs: event.earliestMs, text, label, tone, weight: WEIGHTS[tone] ?? 0 };
 }
 
 /** @param {ClusterEvent} event @returns {{ text: string, label?: string, tone: string }} */
@@ -64,10 +65,16 @@ function describeRole(name, state) {
   return { text: t("{name} is serving as {role}", { name, role }), label: t("{name} is up", { name }), tone: "good" };
 }
 
+/** An event that no member has timed lies between two samples. @param {Mark} mark */
+function describeTime({ timeMs, earliestMs }) {
+  const [from, to] = [dateTime(earliestMs ?? timeMs), dateTime(timeMs)];
+  return from === to ? to : `${from} – ${to.split(" ").at(-1)}`;
+}
+
 /** @param {Mark[]} marks */
 export const listEvents = (marks) =>
   h(
     "ul",
     { class: "events" },
-    marks.map(({ timeMs, text, tone }) => h("li", { class: tone }, h("time", {}, dateTime(timeMs)), " ", text)),
+    marks.map((it) => h("li", { class: it.tone }, h("time", {}, describeTime(it)), " ", it.text)),
   );

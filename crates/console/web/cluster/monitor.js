@@ -69,14 +69,28 @@ class Monitor {
 
   /** @param {() => void} onSample */
   start(onSample) {
-    const task = async () => {
-      this.#add(await call("cluster", { withMetrics: Boolean(this.#onSample) }));
+    const draw = () => {
       onSample();
       this.#onSample?.();
     };
+    const task = async () => {
+      this.#add(await call("cluster", { withMetrics: Boolean(this.#onSample) }));
+      draw();
+    };
     const interval = () => (this.#onSample ? INTERVAL_MS : BACKGROUND_INTERVAL_MS);
-    // The header reports that the console is unreachable.
-    this.#refresh = poll(new AbortController().signal, interval, task, () => {});
+    // The header reports the cause.
+    this.#refresh = poll(new AbortController().signal, interval, task, () => {
+      this.#forgetStates();
+      draw();
+    });
+  }
+
+  /** Without the console, nothing is known about the members. It may have ended with its server. */
+  #forgetStates() {
+    if (!this.latest) return;
+    const unknown = { role: "unknown", zxid: null, lag: null, latencyAvgMs: null, connections: null };
+    const members = this.latest.members.map((it) => ({ ...it, ...unknown, findings: [], unchecked: [] }));
+    [this.latest, this.previous] = [{ timeMs: -1, health: "unknown", lackingVoters: null, members }, undefined];
   }
 
   /** Samples often and in detail until `signal` aborts. @param {() => void} onSample @param {AbortSignal} signal */

@@ -3,21 +3,25 @@
 import { call } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
 import { h } from "../lib/dom.js";
-import { visible } from "../lib/format.js";
+import { number, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { translateMessage } from "../lib/messages.js";
-import { badge, checkbox, field, notice, option, table, textInput, toast, truncation } from "../lib/widgets.js";
+import { badge, button, checkbox, field, notice, option, table, textInput, toast, truncation } from "../lib/widgets.js";
 import { unifiedDiffViews } from "../znode/diff.js";
+import { znodeCount } from "../znode/subtree.js";
 
 /** @import { UndoPlan } from "../lib/api.js" */
 /** @import { Step } from "../lib/dialog.js" */
 
 /**
+ * @typedef {{ before: string, count: number }} Others
+ *
  * @typedef {object} Choice
  * @property {string} to
  * @property {boolean} prune
  * @property {boolean} missingOnly
  * @property {string} [deletedBy] A session. What others have deleted since that moment stays deleted.
+ * @property {Others | null} [others] The deletes that such an undo leaves out.
  */
 
 /** @type {Record<string, string>} */
@@ -50,6 +54,7 @@ export function undoSubtree(path, choice, onDone) {
   prune.onchange = () => (missingOnly.checked = false);
   missingOnly.onchange = () => (prune.checked = false);
   const deletedBy = () => (missingOnly.checked && moment.value === choice?.to ? choice.deletedBy : undefined);
+  const leftOut = () => (deletedBy() ? (choice?.others ?? undefined) : undefined);
   const flags = () => ({ prune: prune.checked, missingOnly: missingOnly.checked, deletedBy: deletedBy() });
   const prepare = async () => review(await call("undo", { path, to: moment.value, ...flags() }));
 
@@ -70,10 +75,16 @@ export function undoSubtree(path, choice, onDone) {
 
   /** @param {UndoPlan} plan @param {string} [problem] @returns {Promise<Step>} */
   async function review(plan, problem) {
-    const scope = missingOnly.checked && h("p", {}, t("Only missing znodes are created. Existing ones are kept."));
-    const content = [problem && notice(problem, "bad"), scope, ...(await planView(plan))];
+    const scope = missingOnly.checked && h("p", {}, t("Only missing znodes are restored. No data is overwritten."));
+    const content = [problem && notice(problem, "bad"), scope, offerOthers(leftOut(), include), ...(await planView(plan))];
     if (plan.requests === 0) return { content, back: ask };
     return { content, back: ask, action: t("Apply"), isDangerous: true, run: () => apply(plan) };
+  }
+
+  /** @param {Others} others */
+  function include(others) {
+    [choice, moment.value] = [undefined, others.before];
+    dialog.load(prepare);
   }
 
   /** @param {UndoPlan} shown */
@@ -87,7 +98,7 @@ export function undoSubtree(path, choice, onDone) {
     dialog.close();
     toast(
       missingOnly.checked
-        ? t("The missing znodes of {path} are restored.", { path: visible(path) })
+        ? describeRestore(path, plan, leftOut())
         : t("{path} is back at {moment}.", { path: visible(path), moment: plan.toText }),
     );
     onDone();
@@ -95,6 +106,29 @@ export function undoSubtree(path, choice, onDone) {
 
   if (choice) dialog.load(prepare);
   else ask();
+}
+
+/**
+ * No history tells an interrupted deletion from the work of an application, so the user decides.
+ * @param {Others | undefined} others @param {(others: Others) => void} include
+ */
+function offerOthers(others, include) {
+  if (!others) return undefined;
+  const count = number(others.count);
+  const text = t("Other deletes in this subtree, earlier or by other clients, are left out: {count}.", { count });
+  const offer = button(t("Include them"), () => include(others));
+  return notice(h("span", {}, text, " ", offer));
+}
+
+/** @param {string} path @param {UndoPlan} plan @param {Others | undefined} others */
+function describeRestore(path, { created = 0, preempted }, others) {
+  const sentences = [
+    t("Restored {znodes} in {path}.", { znodes: znodeCount(created), path: visible(path) }),
+    preempted &&
+      t("Other clients have created {znodes} first, with their own data.", { znodes: znodeCount(preempted) }),
+    others && t("Other deletes that are not undone: {count}.", { count: number(others.count) }),
+  ];
+  return sentences.filter(Boolean).join(" ");
 }
 
 /** The first path that `one` writes, and `other` does not in that way. @param {UndoPlan} one @param {UndoPlan} other */

@@ -64,7 +64,7 @@ export function showHistory(root, path, signal, onWrite) {
     let content;
     let isDenied = false;
     try {
-      content = await timelineView(await call("history", { path, since: period || null }, signal), onDone);
+      content = await timelineView(path, await call("history", { path, since: period || null }, signal), onDone);
     } catch (error) {
       isDenied = isKind(error, "NoAuth");
       content = isDenied ? denial(error) : errorNotice(error);
@@ -84,20 +84,20 @@ function denial(error) {
   return h("section", { class: "card" }, state);
 }
 
-/** @param {Timeline} timeline @param {() => void} onDone */
-async function timelineView({ changes, total, deleted, notes }, onDone) {
+/** @param {string} root @param {Timeline} timeline @param {() => void} onDone */
+async function timelineView(root, { changes, total, deleted, notes }, onDone) {
   const diffs = await unifiedDiffViews(changes.map((it) => it.diff));
 
-  /** @param {string} label @param {PastChange} change */
-  const undoButton = (label, { path, before, operation }, missingOnly = false) =>
-    canWrite() &&
-    button(label, () => undoSubtree(path, { to: before, prune: operation === "create", missingOnly }, onDone));
-  const gone = deleted.map((it) => [
-    link(it.path),
-    dateTime(it.timeMs),
-    clientName(it.client),
-    undoButton(t("Restore"), it, true),
-  ]);
+  /** @param {string} label @param {string} path @param {import("./undo.js").Choice} choice */
+  const undoButton = (label, path, choice) => canWrite() && button(label, () => undoSubtree(path, choice, onDone));
+  /** @param {PastChange} change */
+  const undoFrom = ({ before }) =>
+    undoButton(t("Undo from here"), root, { to: before, prune: true, missingOnly: false });
+  /** @param {PastChange} change */
+  const restore = ({ path, before, session, others }) =>
+    undoButton(t("Restore"), path, { to: before, prune: false, missingOnly: true, deletedBy: session, others });
+
+  const gone = deleted.map((it) => [link(it.path), dateTime(it.timeMs), clientName(it.client), restore(it)]);
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return [
     ...notes.map((note) => notice(visible(messageOf(note)))),
@@ -105,9 +105,7 @@ async function timelineView({ changes, total, deleted, notes }, onDone) {
     card(
       t("Changes"),
       [h("span", { class: "hint" }, t("Newest first; times in {zone}", { zone }))],
-      changes.map((it, index) =>
-        changeView(it, diffs[index], it.cause !== "sessionEnd" && undoButton(t("Undo from here"), it)),
-      ),
+      changes.map((it, index) => changeView(it, diffs[index], it.cause !== "sessionEnd" && undoFrom(it))),
       total === 0 && emptyState(t("No changes in this period")),
       truncation(changes.length, total),
     ),

@@ -14,8 +14,7 @@ export default {
   "Return to": "撤销到",
   "Delete newer znodes": "删除此后创建的节点",
   "Only create missing znodes": "仅创建缺失的节点",
-  "Only missing znodes are created. Existing ones are kept.": "仅创建缺失的节点，现有节点保持不变。",
-  "The missing znodes of {path} are restored.": "已恢复 {path} 中缺失的节点。",
+  "Only missing znodes are restored. No data is overwritten.": "仅恢复缺失的节点，不会覆盖任何数据。",
   "Show plan": "查看计划",
   "Apply": "执行",
   "Nothing was written: {path} has changed. This is the new plan.":
@@ -44,4 +43,10 @@ export default {
   "session {id}": "会话 {id}",
   "This session may not read the history": "当前会话无权读取历史记录",
   "Sign in…": "登录…",
+  "Include them": "一并恢复",
+  "Other deletes in this subtree, earlier or by other clients, are left out: {count}.":
+    "此子树中更早的或其他客户端执行的删除不在其中：{count} 次。",
+  "Restored {znodes} in {path}.": "已在 {path} 中恢复 {znodes}。",
+  "Other clients have created {znodes} first, with their own data.": "其他客户端已先创建了 {znodes}，保留其数据。",
+  "Other deletes that are not undone: {count}.": "未撤销的其他删除：{count} 次。",
 };

@@ -56,7 +56,8 @@ import { ensembleName } from "./session.js";
  * @property {string[]} disabledWords
  *
  * @typedef {object} ClusterEvent
- * @property {number} timeMs
+ * @property {number} timeMs The latest time that the event can have.
+ * @property {MaybeNumber} earliestMs Null if `timeMs` is exact.
  * @property {"election" | "role" | "restart" | "rejoin" | "diverged"} kind
  * @property {MaybeNumber} id
  * @property {MaybeText} address
@@ -82,10 +83,10 @@ import { ensembleName } from "./session.js";
  * @typedef {{ stat: Stat, acl: string[], isReadable: boolean, data: MaybeText }} Znode
  * @typedef {{ id: number | null, address: string, text: string, problem: MaybeText, isDisabled: boolean }} WordResponse
  * @typedef {{ znodes: number, bytes: number, ephemerals: number, unreadable: number }} Extent
- * @typedef {{ znodes: number, skipped: number, notices?: string[] }} Outcome
+ * @typedef {{ znodes: number, skipped: number, unreadable?: number, notices?: string[] }} Outcome
  * @typedef {{ path: string, is: "left" | "right" | "other" | "counter" }} Difference
  * @typedef {Outcome & { total: number, differences: Difference[] }} Comparison
- * @typedef {Comparison & { existing: number, fingerprint: string }} ImportPreview
+ * @typedef {Comparison & { existing: number, fingerprint: string }} CopyPreview
  *
  * @typedef {object} SessionRow A value that no member has reported is null or absent.
  * @property {string} id
@@ -119,6 +120,7 @@ import { ensembleName } from "./session.js";
  * @property {string} session
  * @property {string} client
  * @property {string} [diff] A unified diff.
+ * @property {{ before: string, count: number } | null} [others] For a deleted subtree, the other deletes in it.
  *
  * @typedef {{ changes: PastChange[], total: number, deleted: PastChange[], notes: string[] }} Timeline
  *
@@ -132,6 +134,8 @@ import { ensembleName } from "./session.js";
  * @property {string} summary
  * @property {string} fingerprint
  * @property {boolean} [isApplied]
+ * @property {number} [created]
+ * @property {number} [preempted] The missing znodes that other clients have created first.
  *
  * @typedef {object} JobStatus
  * @property {boolean} isQueued
@@ -155,9 +159,10 @@ import { ensembleName } from "./session.js";
  *   word: WordResponse[], stats: Entry[], scan: Entry[], previews: Entry[],
  *   children: { stat: Stat, names: string[] }, sample: { seconds: number, counts: Record<string, number> },
  *   get: Znode, set: { stat: Stat }, "set-acl": { stat: Stat }, create: { path: string },
- *   count: Extent, delete: { znodes: number, before: string, session: string }, copy: Outcome, import: Outcome,
- *   "can-undo": { state: "yes" | "denied" | "no", message: MaybeText }, series: Past, member: MemberDetail,
- *   export: Outcome & { text: string }, compare: Comparison, "preview-import": ImportPreview,
+ *   count: Extent, delete: { znodes: number, problem: MaybeText, before: string, session: string },
+ *   copy: Outcome, import: Outcome, "preview-copy": CopyPreview,
+ *   "can-undo": { state: "yes" | "each" | "denied" | "no", message: MaybeText }, series: Past, member: MemberDetail,
+ *   export: Outcome & { text: string }, compare: Comparison, "preview-import": CopyPreview,
  *   diff: number[][][], "set-acls": { znodes: number },
  *   "preview-acls": { rows: { path: string, acl: string[] }[], total: number, unchanged: number, fingerprint: string },
  *   digest: { id: string }, "check-yaml": { problem: string | null },
@@ -184,6 +189,7 @@ const SUBTREE_OPERATIONS = [
   "import",
   "export",
   "compare",
+  "preview-copy",
   "preview-import",
   "preview-acls",
   "set-acls",

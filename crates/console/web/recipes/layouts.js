@@ -35,6 +35,24 @@ export function kindByNames(path, all, application) {
   return { kind: kind === "Lock" && !names.some(isReaderOrWriter) ? LOCK_OR_ELECTION : kind, names };
 }
 
+/** Kazoo's semaphore has its lock beside its leases, at their path with this suffix. */
+const KAZOO_LOCK = "-__lock__";
+
+/**
+ * A semaphore has a directory of leases, and a lock at which its waiters queue. Returns both paths, if `path` with the
+ * children `names` may be one of the two.
+ * @param {string} path
+ * @param {string[]} names
+ */
+export function semaphoreLayout(path, names) {
+  const [, parent] = /^(.*)\/(leases|locks)$/.exec(path) ?? [];
+  const isKazoo = names.length > 0 && names.every((name) => /^[0-9a-f]{32}$/.test(name));
+  if (isKazoo) return { leases: path, lock: path + KAZOO_LOCK };
+  if (path.endsWith(KAZOO_LOCK)) return { leases: path.slice(0, -KAZOO_LOCK.length), lock: path };
+  const isCurator = parent !== undefined && names.every((name) => /-(lease|lock)--?\d{9,10}$/.test(name));
+  return isCurator ? { leases: `${parent}/leases`, lock: `${parent}/locks` } : undefined;
+}
+
 /** The names of the locks and elections of Curator and kazoo. Each kind waits only for its own. */
 const WAITERS = [/-lock--?\d{9,10}$/, /latch--?\d{9,10}$/, /__(READ|WRIT)__-?\d{9,10}$/, /__r?lock__-?\d{9,10}$/];
 

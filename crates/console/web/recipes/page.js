@@ -3,22 +3,10 @@
 import { fill, h, patch } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
-import { nameOf, normalize, parentOf } from "../lib/paths.js";
+import { normalize } from "../lib/paths.js";
 import { poll } from "../lib/poll.js";
-import { Walk } from "../lib/walk.js";
-import {
-  button,
-  emptyState,
-  errorNotice,
-  showError,
-  field,
-  loading,
-  select,
-  textInput,
-  truncation,
-} from "../lib/widgets.js";
-import { LOCK_OR_ELECTION, inNaturalOrder, kindByNames } from "./layouts.js";
-import { mayBeMember, readRecipe } from "./recognize.js";
+import { button, emptyState, showError, field, loading, select, textInput, truncation } from "../lib/widgets.js";
+import { Scan } from "./scan.js";
 import { recipeCard } from "./view.js";
 
 /** The scan pauses after this many znodes. */
@@ -29,6 +17,9 @@ const REFRESH_MS = 2000;
 
 /** Refreshing waits a millisecond longer for this many children that it has listed. */
 const NAMES_PER_MS = 10;
+
+/** A repeated scan waits this much longer for each znode that the last one has read. */
+const RESCAN_MS_PER_ZNODE = 2;
 
 const KINDS = {
   "": t("All"),
@@ -52,7 +43,7 @@ export function recipesPage(root, { query }, signal) {
     history.replaceState(null, "", `#/recipes?${new URLSearchParams({ under, kind: kind.value })}`);
     running.abort();
     running = new AbortController();
-    showRecipes(output, new Walk(under), kind.value, AbortSignal.any([signal, running.signal]));
+    showRecipes(output, under, kind.value, AbortSignal.any([signal, running.signal]));
   }
   const form = h(
     "form",
@@ -76,65 +67,57 @@ const noRecipes = () =>
     t("Locks, elections, queues, groups and services appear here while they have participants."),
   );
 
-/** @param {HTMLElement} output @param {Walk} walk @param {string} wanted @param {AbortSignal} signal */
-function showRecipes(output, walk, wanted, signal) {
-  /** The znodes whose children look like a recipe. @type {Set<string>} */
-  const candidates = new Set();
-  const [status, problem, list] = [
-    h("p", { class: "hint", role: "status" }),
-    h("div"),
-    h("div", { class: "stack" }, loading()),
-  ];
-  let [isScanning, listed, shownMax] = [true, 0, SHOWN_PAGE];
+/** @param {HTMLElement} output @param {string} under @param {string} wanted @param {AbortSignal} signal */
+function showRecipes(output, under, wanted, signal) {
+  let scan = new Scan(under, wanted);
+  const [status, problem] = [h("p", { class: "hint", role: "status" }), h("div")];
+  const list = h("div", { class: "stack" }, loading());
+  let [isScanning, listed, shownMax, rescanAt] = [true, 0, SHOWN_PAGE, 0];
   const more = h("div", { hidden: true }, button(t("Show more"), showMore));
   fill(output, status, problem, list, more);
-  const progress = () => ({ visited: number(walk.visited), found: number(walk.found) });
+  const progress = () => ({ visited: number(scan.walk.visited), found: number(scan.walk.found) });
 
   function showMore() {
     shownMax += SHOWN_PAGE;
     refresh();
   }
 
-  async function scan() {
+  async function advance() {
     isScanning = true;
-    try {
-      for (const limit = walk.visited + SCAN_PAGE; !walk.isDone && walk.visited < limit;) {
-        fill(status, t("Scanning: {visited} of {found} znodes", progress()));
-        await walk.step((path, entry) => collect(candidates, wanted, path, entry), signal);
-      }
-    } catch (error) {
-      output.insertBefore(errorNotice(error), problem);
-    }
+    const showProgress = () => fill(status, t("Scanning: {visited} of {found} znodes", progress()));
+    // After an error, the next refresh starts anew, and shows it if it lasts.
+    await scan.advance(SCAN_PAGE, signal, showProgress).then(finishScan, () => (rescanAt = 0));
     isScanning = false;
-    const skipped = walk.unreadable > 0 && t("Not readable: {count}.", { count: number(walk.unreadable) });
-    fill(
-      status,
-      t("Scanned {visited} of {found} znodes.", progress()),
-      " ",
-      skipped,
-      " ",
-      !walk.isDone && button(t("Continue"), scan),
-    );
     refresh();
+  }
+
+  /** Reads as much of the tree again, to find the recipes that have appeared. */
+  async function rescan() {
+    const [visited, next] = [scan.walk.visited, new Scan(under, wanted)];
+    await next.advance(Math.max(visited, SCAN_PAGE), signal);
+    // The user may have continued the scan meanwhile.
+    if (isScanning || scan.walk.visited !== visited) return;
+    scan = next;
+    finishScan();
+  }
+
+  function finishScan() {
+    const { visited, unreadable, isDone } = scan.walk;
+    rescanAt = performance.now() + REFRESH_MS + visited * RESCAN_MS_PER_ZNODE;
+    const skipped = unreadable > 0 && t("Not readable: {count}.", { count: number(unreadable) });
+    const summary = t("Scanned {visited} of {found} znodes.", progress());
+    patch(status, summary, " ", skipped, " ", !isDone && button(t("Continue"), advance));
   }
 
   async function update() {
     if (isScanning) return;
-    const paths = inNaturalOrder([...candidates]);
-    const recipes = [];
-    let next = 0;
-    for (; next < paths.length && recipes.length < shownMax; next++) {
-      const recipe = await readRecipe(paths[next] ?? "", signal);
-      if (recipe) recipes.push(recipe);
-    }
+    if (performance.now() >= rescanAt) await rescan();
+    const { recipes, hasMore } = await scan.read(shownMax, signal);
     listed = recipes.reduce((sum, recipe) => sum + recipe.total, 0);
     fill(problem);
-    more.hidden = next === paths.length;
-    patch(
-      list,
-      recipes.length > 0 ? recipes.map(recipeCard) : noRecipes(),
-      next < paths.length && truncation(recipes.length, paths.length),
-    );
+    more.hidden = !hasMore;
+    const cards = recipes.length > 0 ? recipes.map(recipeCard) : noRecipes();
+    patch(list, cards, hasMore && truncation(recipes.length, scan.candidates.size));
   }
 
   const refresh = poll(
@@ -143,27 +126,5 @@ function showRecipes(output, walk, wanted, signal) {
     update,
     (error) => showError(problem, error),
   );
-  scan();
-}
-
-/** @param {string} kind @param {string} wanted A choice of the filter. */
-function isOfKind(kind, wanted) {
-  if (kind === LOCK_OR_ELECTION) return wanted === "Lock" || wanted === "Election";
-  return kind === "Dubbo" ? wanted === "Member" : wanted === kind;
-}
-
-/**
- * Adds the znode or its parent to the candidates. Returns whether its children need a visit.
- * @param {Set<string>} candidates
- * @param {string} wanted
- * @param {string} path
- * @param {import("../lib/api.js").Entry} entry
- */
-function collect(candidates, wanted, path, entry) {
-  const { kind, names } = kindByNames(path, entry.names ?? [], entry.application);
-  if (kind && (!wanted || isOfKind(kind, wanted))) candidates.add(path);
-  const isWaiter = kindByNames(parentOf(path), [nameOf(path)]).kind !== undefined;
-  if (!isWaiter && mayBeMember(path, entry) && (!wanted || wanted === "Member")) candidates.add(parentOf(path));
-  // Children that take no part can hold recipes of their own.
-  return !kind || names.length < (entry.names?.length ?? 0);
+  advance();
 }

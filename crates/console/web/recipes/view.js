@@ -7,6 +7,7 @@ import { t } from "../lib/i18n.js";
 import { nameOf } from "../lib/paths.js";
 import { badge, card, notice, sessionLink, table, truncation, znodeLink } from "../lib/widgets.js";
 import { LOCK_OR_ELECTION } from "./layouts.js";
+import { hasWaiters } from "./recognize.js";
 
 /** @type {Record<string, string>} */
 const TITLES = {
@@ -57,7 +58,9 @@ export function recipeCard({ kind, path, total, participants, isMixed }) {
     it.owner === NO_OWNER ? "–" : sessionLink(it.owner),
     h("span", { class: "nowrap" }, dateTime(it.since)),
   ]);
-  const headings = [t("Status"), ...(isService ? [t("Address")] : [t("Data"), t("Znode")]), t("Session"), t("Since")];
+  // No znode tells when a waiter's turn has come.
+  const time = hasWaiters(kind) ? t("Requested") : t("Since");
+  const headings = [t("Status"), ...(isService ? [t("Address")] : [t("Data"), t("Znode")]), t("Session"), time];
   const summary = h("span", { class: "hint" }, summarize(isService ? "Service" : kind, total));
   const element = card(
     h("span", {}, `${TITLES[kind]} `, znodeLink(path)),

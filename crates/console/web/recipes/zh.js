@@ -55,4 +55,5 @@ export default {
     "另一种锁或选举也在使用此路径。不同种类之间不会互相等待。",
   "1 participant": "1 个参与者",
   "{count} participants": "{count} 个参与者",
+  "Requested": "请求时间",
 };

@@ -31,6 +31,8 @@ class Rates {
 export class SessionsModel {
   sort = "requests";
   filter = "";
+  /** The order and the filter with which `rows` were read. */
+  query = "";
   /** @type {Survey} */
   survey = { sessions: [], total: 0, paths: [], problems: [], isDenied: false };
   /** @type {SessionRow[]} */
@@ -55,6 +57,7 @@ export class SessionsModel {
     const { id, sort, filter } = this;
     const also = filter ? [...idsWith(this.ephemerals, filter), ...idsWith(this.watches, filter)] : [];
     this.survey = await call("sessions", { id, sort, filter, also: also.slice(0, ROWS_MAX) }, signal);
+    this.query = `${sort} ${filter}`;
     const { sessions, total } = this.survey;
     // Of a Java server's sessions, only `dump` shows those without a connection.
     const owners = this.isComplete || total > sessions.length ? [] : idsWith(this.ephemerals, filter);

@@ -26,6 +26,8 @@ import { byteRate, identitiesOf, serverPathLink, sessionBadge } from "./cells.js
 import { describeSession } from "./detail.js";
 import { ROWS_MAX, SessionsModel } from "./model.js";
 
+/** @import { SessionRow } from "../lib/api.js" */
+
 const REFRESH_MS = 2000;
 const TYPING_MS = 250;
 const TOP_PATHS = 10;
@@ -42,6 +44,8 @@ const ORDERS = {
 export function sessionsPage(root, route, signal) {
   const id = route.path.slice(1);
   const model = new SessionsModel(id || undefined);
+  const sort = route.query.get("sort") ?? "";
+  [model.filter, model.sort] = [route.query.get("filter") ?? "", Object.hasOwn(ORDERS, sort) ? sort : model.sort];
   const [problems, content] = [h("div", { class: "stack" }), h("div", { class: "stack" }, loading())];
   const refresh = poll(
     signal,
@@ -63,10 +67,12 @@ export function sessionsPage(root, route, signal) {
 function controls(model, refresh) {
   let timer = 0;
   const placeholder = t("Session, address, identity or path");
-  const [filter, sort] = [textInput("", { type: "search", "aria-label": t("Filter"), placeholder }), select(ORDERS)];
+  const filter = textInput(model.filter, { type: "search", "aria-label": t("Filter"), placeholder });
+  const sort = select(ORDERS, model.sort);
   sort.ariaLabel = t("Order");
   filter.oninput = sort.oninput = () => {
     [model.filter, model.sort] = [filter.value.trim(), sort.value];
+    history.replaceState(null, "", `#/sessions?${new URLSearchParams({ filter: model.filter, sort: model.sort })}`);
     clearTimeout(timer);
     timer = setTimeout(refresh, TYPING_MS);
   };
@@ -76,11 +82,15 @@ function controls(model, refresh) {
 /** @param {SessionsModel} model @param {HTMLElement} content @param {() => void} refresh @param {AbortSignal} signal */
 function overview(model, content, refresh, signal) {
   const [list, columns] = [h("div"), h("div", { class: "columns" })];
+  /** @type {{ query: string, rows: SessionRow[] }} */
+  let shown = { query: "", rows: [] };
   return () => {
     if (!list.isConnected) {
       fill(content, card(t("Sessions"), controls(model, refresh), list), columns, writeSampler(signal));
     }
-    patch(list, listSessions(model));
+    const isInUse = list.matches(":hover, :focus-within") && shown.query === model.query;
+    shown = { query: model.query, rows: isInUse ? inSamePlaces(shown.rows, model.rows) : model.rows };
+    patch(list, listSessions(model, shown.rows));
     patch(
       columns,
       (model.isComplete || model.survey.paths.length > 0) && card(t("Busiest znodes"), [], listBusiest(model)),
@@ -90,8 +100,19 @@ function overview(model, content, refresh, signal) {
   };
 }
 
-/** @param {SessionsModel} model */
-function listSessions({ rows, survey, filter }) {
+/**
+ * Keeps each row in its place, so that a click reaches the session that the user has aimed at. One that is no longer
+ * listed keeps only its id.
+ * @param {SessionRow[]} shown @param {SessionRow[]} current
+ */
+function inSamePlaces(shown, current) {
+  const rows = new Map(shown.map(({ id }) => [id, /** @type {SessionRow} */ ({ id, state: "unknown" })]));
+  for (const row of current) rows.set(row.id, row);
+  return [...rows.values()].slice(0, ROWS_MAX);
+}
+
+/** @param {SessionsModel} model @param {SessionRow[]} rows */
+function listSessions({ survey, filter }, rows) {
   if (rows.length === 0) return [emptyState(filter ? t("No session matches") : t("No sessions are known"))];
   const cells = rows
     .slice(0, ROWS_MAX)

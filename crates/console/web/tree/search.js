@@ -1,5 +1,6 @@
 // The search page: finds znodes by name and by value.
 
+import { currentTab } from "../lib/api.js";
 import { fill, h, patch } from "../lib/dom.js";
 import { number, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
@@ -25,6 +26,14 @@ const RESULTS_PAGE = 500;
 
 const NATURAL_ORDER = new Intl.Collator("en", { numeric: true });
 
+/** @typedef {{ walk: Walk, results: { path: string, excerpt: string[] }[], limit: number }} Search */
+
+/**
+ * The last search, which Back returns to. Its key is in the state of its entry in the browser's history.
+ * @type {{ key: number, tab: string | null, search: Search } | undefined}
+ */
+let last;
+
 /** @type {import("../lib/routes.js").Page} */
 export function searchPage(root, { query }, signal) {
   const text = textInput(query.get("text") ?? "", {
@@ -44,15 +53,22 @@ export function searchPage(root, { query }, signal) {
   function search() {
     const under = normalize(start.value);
     const fields = { text: text.value, in: scope.value, under, ...(regex.checked && { regex: "1" }) };
-    history.replaceState(null, "", `#/search?${new URLSearchParams(fields)}`);
-    running.abort();
-    running = new AbortController();
+    const key = performance.timeOrigin + performance.now();
+    history.replaceState(key, "", `#/search?${new URLSearchParams(fields)}`);
     const wanted = {
       isRegex: regex.checked,
       ...(scope.value !== "value" && { name: text.value }),
       ...(scope.value !== "name" && { value: text.value }),
     };
-    showSearch(output, new Walk(under, wanted), AbortSignal.any([signal, running.signal]));
+    last = { key, tab: currentTab(), search: { walk: new Walk(under, wanted), results: [], limit: RESULTS_PAGE } };
+    show(last.search);
+  }
+
+  /** @param {Search} shown */
+  function show(shown) {
+    running.abort();
+    running = new AbortController();
+    showSearch(output, shown, AbortSignal.any([signal, running.signal]));
   }
 
   const form = h(
@@ -70,13 +86,13 @@ export function searchPage(root, { query }, signal) {
   });
   fill(root, form, output);
   text.focus();
-  if (text.value) search();
+  if (last && last.key === history.state && last.tab === currentTab()) show(last.search);
+  else if (text.value) search();
 }
 
-/** @param {HTMLElement} output @param {Walk} walk @param {AbortSignal} signal */
-function showSearch(output, walk, signal) {
-  /** @type {{ path: string, excerpt: string[] }[]} */
-  const results = [];
+/** @param {HTMLElement} output @param {Search} search @param {AbortSignal} signal */
+function showSearch(output, search, signal) {
+  const { walk, results } = search;
   const [status, list, control] = [h("span", { role: "status" }), h("div"), h("span")];
   const progress = h("progress", { "aria-label": t("Progress") });
   fill(output, card(status, [control], progress, list));
@@ -101,13 +117,13 @@ function showSearch(output, walk, signal) {
   }
 
   async function run() {
-    const [cancel, limit] = [new AbortController(), results.length + RESULTS_PAGE];
+    const cancel = new AbortController();
     fill(
       control,
       button(t("Cancel"), () => cancel.abort()),
     );
     try {
-      while (!walk.isDone && results.length < limit) {
+      while (!walk.isDone && results.length < search.limit) {
         draw(t("Searching"));
         await walk.step(
           (path, { hasName, excerpt }) => {
@@ -122,7 +138,12 @@ function showSearch(output, walk, signal) {
       draw(cancel.signal.aborted ? t("Canceled") : t("Failed"));
       if (!cancel.signal.aborted) list.prepend(errorNotice(error));
     }
-    fill(control, !walk.isDone && button(t("Continue"), run));
+    fill(control, !walk.isDone && button(t("Continue"), resume));
+  }
+
+  function resume() {
+    search.limit = results.length + RESULTS_PAGE;
+    run();
   }
   run();
 }

@@ -99,8 +99,9 @@ export function aclEditor(acl) {
   acl.forEach(add);
   const entries = () => [...rows.values()].map((read) => read());
   const initial = entries().join();
+  const digest = digestHelper(add);
   return {
-    hasEdits: () => entries().join() !== initial,
+    hasEdits: () => entries().join() !== initial || digest.hasInput(),
     element: h(
       "div",
       { class: "stack" },
@@ -110,9 +111,10 @@ export function aclEditor(acl) {
         {},
         button(t("Add entry"), () => add("world:anyone:r")),
       ),
-      digestHelper(add),
+      digest.element,
     ),
-    read() {
+    async read() {
+      if (digest.hasInput()) await digest.addEntry();
       if (rows.size === 0) throw new Error(t("an ACL needs at least one entry"));
       return entries();
     },
@@ -126,16 +128,13 @@ function digestHelper(add) {
     h("input", { type: "password", autocomplete: "new-password" }),
     h("div"),
   ];
-  async function compute() {
-    try {
-      if (!/^[^:]+$/.test(user.value)) throw new Error(t("enter a user name without a colon"));
-      add(`digest:${(await call("digest", { user: user.value, password: password.value })).id}:cdrwa`);
-      user.value = password.value = "";
-      fill(problem);
-    } catch (error) {
-      fill(problem, errorNotice(error));
-    }
+  async function addEntry() {
+    if (!/^[^:]+$/.test(user.value)) throw new Error(t("enter a user name without a colon"));
+    add(`digest:${(await call("digest", { user: user.value, password: password.value })).id}:cdrwa`);
+    user.value = password.value = "";
+    fill(problem);
   }
+  const compute = () => addEntry().catch((error) => fill(problem, errorNotice(error)));
   const inputs = h(
     "div",
     { class: "toolbar" },
@@ -148,7 +147,8 @@ function digestHelper(add) {
     event.preventDefault();
     compute();
   });
-  return h("details", {}, h("summary", {}, t("Add a user with a password")), inputs, problem);
+  const element = h("details", {}, h("summary", {}, t("Add a user with a password")), inputs, problem);
+  return { element, addEntry, hasInput: () => Boolean(user.value || password.value) };
 }
 
 /** @param {string} path @param {Znode} before @param {() => void} onDone */
@@ -160,7 +160,7 @@ export function editAcl(path, before, onDone) {
   const recursive = checkbox();
   dialog.hasEdits = editor.hasEdits;
   async function run() {
-    const after = { ...before, acl: editor.read() };
+    const after = { ...before, acl: await editor.read() };
     const isOpen = after.acl
       .map(parse)
       .some(({ scheme, letters }) => ["world", "auth"].includes(scheme) && letters.includes("a"));

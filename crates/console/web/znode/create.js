@@ -51,7 +51,7 @@ export function createZnode(start, onDone) {
     const created = await call("create", {
       path: path.value,
       data: toBase64(await encode(data.value, { format: format.value, charset: charset.value })),
-      acl: acl.read(),
+      acl: await acl.read(),
       mode: mode.value,
       isSequential: sequential.checked,
       ttlMs: 1000 * Number(ttl.value),

@@ -22,7 +22,7 @@ import {
 } from "../lib/widgets.js";
 import { toBase64 } from "./codec.js";
 
-/** @import { Comparison, Extent, Outcome } from "../lib/api.js" */
+/** @import { Comparison, CopyPreview, Extent, Outcome } from "../lib/api.js" */
 
 const FILE_BYTES_MAX = 32 << 20;
 
@@ -53,14 +53,31 @@ export const size = (extent) => ({ ...amount(extent), size: bytes(extent.bytes) 
 const skippedText = (skipped) =>
   skipped > 0 ? t("Skipped as ephemeral or unreadable: {znodes}.", amount({ znodes: skipped })) : "";
 
-/** @param {string} summary @param {Outcome} outcome */
-function report(summary, { skipped, notices = [] }) {
+/**
+ * Ends a dialog with its outcome. One that needs reading stays until the user closes it.
+ * @param {Dialog} dialog @param {string} summary @param {Outcome} outcome
+ */
+function report(dialog, summary, { skipped, unreadable = 0, notices = [] }) {
   const notes = notices.map((text) => t("Note: {text}.", { text: visible(translateMessage(text)) }));
+  if (unreadable > 0) {
+    const content = [incompleteNotice(unreadable), h("p", {}, summary), ...notes.map((it) => notice(it))];
+    return dialog.show({ content });
+  }
+  dialog.close();
   toast([summary, skippedText(skipped), ...notes].join(" "));
 }
 
+/** @param {number} znodes */
+function incompleteNotice(znodes) {
+  const text = t(
+    "The result is incomplete: this session may not read {znodes}, nor what is below. Sign in, and repeat it.",
+    amount({ znodes }),
+  );
+  return notice(text, "bad");
+}
+
 const ALL_COUNTERS = t("Keep every sequence counter, also of emptied parents");
-const PERSISTENT_ONLY = t("TTLs cannot be kept: TTL and container znodes become persistent.");
+const PERSISTENT_ONLY = t("TTL and container znodes become persistent.");
 
 /** @param {string} path @param {boolean} isMove @param {() => void} onDone */
 export function copySubtree(path, isMove, onDone) {
@@ -71,34 +88,55 @@ export function copySubtree(path, isMove, onDone) {
     const extent = await call("count", { path });
     const [target, overwrite] = [textInput(path, { class: "mono", required: true, autofocus: true }), checkbox()];
     const counters = checkbox();
-    async function run() {
-      const to = normalize(target.value);
-      const options = { isMove, overwrite: overwrite.checked, counters: counters.checked };
-      const outcome = await call("copy", { path, target: to, ...options });
-      report(isMove ? t("Moved {znodes}.", amount(outcome)) : t("Copied {znodes}.", amount(outcome)), outcome);
-      dialog.close();
-      location.hash = znodeUrl(to);
-      onDone();
+
+    /** @param {{ target: string }} request @param {string} [fingerprint] That of the target, to overwrite it. */
+    async function write(request, fingerprint) {
+      const outcome = await call("copy", { ...request, overwrite: Boolean(fingerprint), fingerprint }).finally(onDone);
+      const summary = isMove ? t("Moved {znodes}.", amount(outcome)) : t("Copied {znodes}.", amount(outcome));
+      report(dialog, summary, outcome);
+      location.hash = znodeUrl(request.target);
     }
-    const hint = [
-      t("Data, ACLs and the counters of sequential znodes are copied, but not atomically."),
-      " ",
-      PERSISTENT_ONLY,
-    ];
+
+    async function run() {
+      const request = { path, target: normalize(target.value), isMove, counters: counters.checked };
+      const preview = overwrite.checked ? await call("preview-copy", request) : undefined;
+      if (!preview?.existing) return write(request, preview?.fingerprint);
+      dialog.show({
+        content: describeOverwrite(preview),
+        action: verb,
+        isDangerous: true,
+        run: () => write(request, preview.fingerprint),
+        back: () => dialog.show(step),
+      });
+    }
+
+    const hint = isMove
+      ? t("Data, ACLs, types and sequence counters are moved, but not atomically.")
+      : [t("Data, ACLs and the counters of sequential znodes are copied, but not atomically."), " ", PERSISTENT_ONLY];
     const content = [
       h("p", {}, t("The subtree has {znodes} with {size} of data.", size(extent))),
       field(t("New path"), target),
       option(t("Overwrite znodes that exist"), overwrite),
-      option(ALL_COUNTERS, counters),
+      !isMove && option(ALL_COUNTERS, counters),
       h("p", { class: "hint" }, hint),
     ];
-    return { content, action: verb, run };
+    const step = { content, action: verb, run };
+    return step;
   });
 }
 
+/** @param {CopyPreview} preview */
+function describeOverwrite(preview) {
+  const { existing } = preview;
+  return [
+    existing > 0 && notice(t("This overwrites {znodes}. It deletes none there.", amount({ znodes: existing }))),
+    differenceTable(preview, { right: t("new"), other: t("overwritten") }),
+  ];
+}
+
 /** @param {Comparison} comparison @param {Record<string, string>} labels */
-function differenceTable({ differences, total }, labels) {
-  if (differences.length === 0) return emptyState(t("No differences"));
+function differenceTable({ differences, total, unreadable }, labels) {
+  if (differences.length === 0) return !unreadable && emptyState(t("No differences"));
   const tones = { left: "bad", right: "good", other: "warn", counter: "warn" };
   const rows = differences.map(({ path, is }) => [
     h("span", { class: "mono" }, visible(decodePath(path) || ".")),
@@ -121,8 +159,13 @@ export function compareSubtree(path) {
       other: t("data or ACL differs"),
       counter: t("sequence counter differs"),
     };
+    const { skipped, unreadable = 0 } = comparison;
     dialog.show({
-      content: [differenceTable(comparison, labels), skippedText(comparison.skipped)],
+      content: [
+        unreadable > 0 && incompleteNotice(unreadable),
+        differenceTable(comparison, labels),
+        skippedText(skipped),
+      ],
       back: () => dialog.show(step),
     });
   }
@@ -150,8 +193,7 @@ export function exportSubtree(scope) {
     async function run() {
       const outcome = await call("export", { ...requestFor(scope), counters: counters.checked });
       download(`${path === "/" ? "root" : nameOf(path)}.json`, `${outcome.text}\n`);
-      dialog.close();
-      report(t("Exported {znodes}.", amount(outcome)), outcome);
+      report(dialog, t("Exported {znodes}.", amount(outcome)), outcome);
     }
     const hint = h(
       "p",
@@ -194,23 +236,14 @@ export function importSubtree(start, onDone) {
       throw new Error(t("choose a file of at most {size}", { size: bytes(FILE_BYTES_MAX) }));
     const request = { path: normalize(target.value), file: toBase64(new Uint8Array(await chosen.arrayBuffer())) };
     const comparison = await call("preview-import", request);
-    const { existing, fingerprint, skipped } = comparison;
-    if (existing > 0 && skipped > 0)
-      throw new Error(
-        t("{path} has ephemeral or unreadable znodes; use rookeeper shell to overwrite it", { path: request.path }),
-      );
+    const { existing, fingerprint } = comparison;
     async function run() {
-      const outcome = await call("import", { ...request, overwrite: existing > 0, fingerprint });
-      report(t("Imported {znodes}.", amount(outcome)), outcome);
-      dialog.close();
+      const outcome = await call("import", { ...request, overwrite: true, fingerprint }).finally(onDone);
+      report(dialog, t("Imported {znodes}.", amount(outcome)), outcome);
       location.hash = znodeUrl(request.path);
-      onDone();
     }
     dialog.show({
-      content: [
-        existing > 0 && notice(t("The import overwrites {znodes}. It deletes none.", amount({ znodes: existing }))),
-        differenceTable(comparison, { right: t("new"), other: t("overwritten") }),
-      ],
+      content: describeOverwrite(comparison),
       action: t("Import {znodes}", amount(comparison)),
       isDangerous: existing > 0,
       run,

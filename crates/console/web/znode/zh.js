@@ -104,8 +104,6 @@ export default {
   "Skipped as ephemeral or unreadable: {znodes}.": "已跳过 {znodes}（临时节点或无法读取）。",
   "Note: {text}.": "注意：{text}。",
   "Keep every sequence counter, also of emptied parents": "保留所有顺序计数器，包括已清空的父节点",
-  "TTLs cannot be kept: TTL and container znodes become persistent.":
-    "TTL 无法保留：TTL 节点和容器节点会变为持久节点。",
   "Delete the selected znodes": "删除所选节点",
   "Delete {path}": "删除 {path}",
   "Deleted {znodes}.": "已删除 {znodes}。",
@@ -141,10 +139,7 @@ export default {
   Download: "下载",
   "Import a subtree": "导入子树",
   "choose a file of at most {size}": "请选择不超过 {size} 的文件",
-  "{path} has ephemeral or unreadable znodes; use rookeeper shell to overwrite it":
-    "{path} 含有临时节点或无法读取的节点；请使用 rookeeper shell 覆盖",
   "Imported {znodes}.": "已导入 {znodes}。",
-  "The import overwrites {znodes}. It deletes none.": "导入将覆盖 {znodes}，不会删除任何节点。",
   new: "新建",
   overwritten: "覆盖",
   "Import {znodes}": "导入 {znodes}",
@@ -188,4 +183,13 @@ export default {
     "当前会话无法撤销此操作。超级用户可以在“历史”中恢复这些节点。",
   "This console cannot undo it.": "此控制台无法撤销该操作。",
   "It is not known whether this can be undone.": "无法确定此操作能否撤销。",
+  "You can restore each of these subtrees from its History, but not all at once.":
+    "可以在各子树的历史中逐个恢复，但无法一次全部恢复。",
+  "The deletion is incomplete": "删除未完成",
+  "Delete the rest…": "删除其余节点…",
+  "The result is incomplete: this session may not read {znodes}, nor what is below. Sign in, and repeat it.":
+    "结果不完整：当前会话无权读取 {znodes}及其下的内容。请登录后重试。",
+  "TTL and container znodes become persistent.": "TTL 节点和容器节点会变为持久节点。",
+  "Data, ACLs, types and sequence counters are moved, but not atomically.": "将移动数据、ACL、节点类型和顺序计数器，但不是原子操作。",
+  "This overwrites {znodes}. It deletes none there.": "此操作将覆盖 {znodes}，不会删除目标中的任何节点。",
 };

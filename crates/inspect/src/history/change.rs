@@ -124,6 +124,12 @@ pub struct Change {
     /// True if the znode is ephemeral.
     #[serde(default, rename = "ephemeral", skip_serializing_if = "std::ops::Not::not")]
     pub is_ephemeral: bool,
+    /// True for the create of a container.
+    #[serde(default, rename = "container", skip_serializing_if = "std::ops::Not::not")]
+    pub is_container: bool,
+    /// For the create of a TTL znode, its time to live.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ttl_ms: Option<i64>,
     /// For a create, the parent's sequence counter after it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent_counter: Option<i32>,

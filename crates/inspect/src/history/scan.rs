@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use base::Zxid;
+use tree::Owner;
 use wire::LogEntry;
 
 use super::change::{Change, Operation};
@@ -179,16 +180,13 @@ impl<'q> Scan<'q> {
             let acl = |subtree: &Subtree<'_>| Some(subtree.znodes.get(edit.path)?.acl.clone());
             let before =
                 has_values.then(|| subtree.old_value(edit, header.zxid, is_fuzzy)).flatten();
-            let is_ephemeral = |subtree: &Subtree<'_>| {
-                subtree
-                    .znodes
-                    .get(edit.path)
-                    .is_some_and(|it| matches!(it.owner(), tree::Owner::Session(_)))
-            };
-            let was_ephemeral = is_ephemeral(subtree);
+            let owner = |subtree: &Subtree<'_>| Some(subtree.znodes.get(edit.path)?.owner());
+            let old_owner = owner(subtree);
             let old_acl = before.as_ref().and_then(|_| acl(subtree));
 
             subtree.apply(header, edit);
+            let new_owner = owner(subtree);
+            let created = new_owner.filter(|_| edit.operation == Operation::Create);
             emit(Event::Change(Change {
                 zxid: header.zxid,
                 time_ms: header.time_ms,
@@ -197,7 +195,11 @@ impl<'q> Scan<'q> {
                 operation: edit.operation,
                 cause: edit.cause,
                 path: edit.path.to_owned(),
-                is_ephemeral: was_ephemeral || is_ephemeral(subtree),
+                is_ephemeral: [old_owner, new_owner]
+                    .iter()
+                    .any(|it| matches!(it, Some(Owner::Session(_)))),
+                is_container: created == Some(Owner::Container),
+                ttl_ms: if let Some(Owner::Ttl(ttl_ms)) = created { Some(ttl_ms) } else { None },
                 parent_counter: (edit.operation == Operation::Create && edit.version != -1)
                     .then_some(edit.version),
                 before,

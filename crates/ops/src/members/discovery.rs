@@ -170,6 +170,22 @@ impl Inspector {
         Members { targets, is_complete, list, aliases }
     }
 
+    /// Leaves out the seeds that are down and that the list lacks, as after a member's removal.
+    pub(super) async fn forget_removed(&self, members: &mut Members) {
+        // Otherwise a silent seed may be the address of a member.
+        if !members.is_complete || members.targets.iter().any(|target| target.server.is_none()) {
+            return;
+        }
+
+        let is_down =
+            async |target: &Target| match target.server.as_ref().filter(|_| target.id.is_none()) {
+                Some(seed) => matches!(self.srvr(seed).await, Err(WordError::Unreachable(_))),
+                None => false,
+            };
+        let mut down = join_all(members.targets.iter().map(is_down)).await.into_iter();
+        members.targets.retain(|_| down.next() != Some(true));
+    }
+
     /// Returns the members in `list`, which is that of the server `id` at the address `own`.
     pub async fn locate_listed(&self, list: &str, id: i64, own: &Server) -> Members {
         let members = parse(list);

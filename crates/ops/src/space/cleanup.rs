@@ -13,8 +13,9 @@ use super::groups::{self, Group};
 use super::matches::{Facts, Matches};
 use super::owners::{find_nested, find_owners};
 use super::search::{Found, Search, Slices, find, is_reserved};
-use super::walk::{SAMPLES_MAX, Unreadable, WalkProgress};
+use super::walk::WalkProgress;
 use crate::error::PathContext;
+use crate::subtree::{PathSample, SAMPLES_MAX, suggest_undo};
 use crate::undo::Chroot;
 
 /// The deletes per second, unless the user chooses another rate.
@@ -65,7 +66,7 @@ pub struct CleanupSummary {
     /// Matches that stay because their age is in doubt.
     pub kept_in_doubt: u64,
     /// What the search could not see.
-    pub unreadable: Unreadable,
+    pub unreadable: PathSample,
 }
 
 /// The znodes of a plan that belong to one application.
@@ -122,7 +123,7 @@ impl CleanupSummary {
 
     /// Fails if the search could not see everything, or the plan leaves out a subtree that matches.
     pub fn check_complete(&self) -> CommandResult {
-        let Some(path) = &self.first_too_large else { return self.unreadable.check() };
+        let Some(path) = &self.first_too_large else { return self.unreadable.check_readable() };
 
         let error = CommandError::new(format!(
             "skipped {} subtrees that are too large for one atomic request, such as {}; clean up \
@@ -130,7 +131,7 @@ impl CleanupSummary {
             self.kept_too_large,
             escape_field(path)
         ));
-        Err(match self.unreadable.check() {
+        Err(match self.unreadable.check_readable() {
             Ok(()) => error,
             Err(unreadable) => error.with_line(&unreadable.text),
         })
@@ -258,15 +259,7 @@ impl Cleanup {
     pub async fn suggest_undo(&self, client: &Client) -> CommandResult<Suggestion> {
         self.check_owners()?;
         client.sync(&self.summary.path).await.for_path(&self.summary.path)?;
-        let session = client.status().session;
-        let session = session.ok_or_else(|| CommandError::unavailable("the session has ended"))?;
-
-        // A local operator has no chroot.
-        let path = Chroot::of(&client.chroot()).to_server(&self.summary.path);
-        let to = client.last_zxid().to_string();
-        let session = session.to_string();
-        let words = [&path, "--to", &to, "--missing-only", "--deleted-by", &session];
-        Ok(Suggestion::new("rookeeper undo").args(words))
+        suggest_undo(client, &self.summary.path)
     }
 
     /// Deletes up to `rate` znodes per second, and calls `report` after each batch. Dropping the

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use command::{CommandError, CommandResult};
 use futures_util::future::join_all;
-use rookeeper_client::{Client, Delete, ErrorCode, MultiError, ReadError, Stat};
+use rookeeper_client::{Client, ErrorCode, ReadError, Stat};
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
@@ -18,8 +18,8 @@ use super::age::last_change;
 use super::matches::Facts;
 use super::subtrees::is_disposable;
 use crate::Progress;
-use crate::error::PathContext;
-use crate::subtree::{MULTI_BYTES_MAX, WRITE_OVERHEAD_BYTES, batch_length};
+use crate::error::{PathContext, is_connection_error};
+use crate::subtree::batch::{DELETE_OVERHEAD_BYTES, MULTI_BYTES_MAX, Write, send};
 
 /// The most deletes in one multi, unless one subtree has more. The writes of other clients wait
 /// behind it.
@@ -110,7 +110,7 @@ impl<'a> Deletion<'a> {
         let mut bytes = 0;
         let mut fits = |target: &Target| {
             znodes += target.facts.znodes as usize;
-            bytes += target.path.len() + WRITE_OVERHEAD_BYTES;
+            bytes += target.path.len() + DELETE_OVERHEAD_BYTES;
             znodes <= znodes_max && bytes <= MULTI_BYTES_MAX
         };
 
@@ -128,14 +128,15 @@ impl<'a> Deletion<'a> {
         let paths = || batch.iter().flat_map(|it| &it.versions).map(|(path, _)| path.as_str());
         let znodes = paths().count();
 
-        // This is false for an empty batch, too.
-        let fits_in_one_multi = batch_length(paths()) == znodes;
-        if fits_in_one_multi {
-            let deleted = delete_at_once(self.client, &batch).await;
-            if !matches!(deleted, Err(MultiError::Part { .. })) {
-                deleted.for_path(self.root)?;
-                self.outcome.deleted += znodes as u64;
-                return Ok(());
+        let bytes: usize = paths().map(|path| path.len() + DELETE_OVERHEAD_BYTES).sum();
+        if znodes > 0 && bytes <= MULTI_BYTES_MAX {
+            match delete_at_once(self.client, &batch).await {
+                Ok(()) => {
+                    self.outcome.deleted += znodes as u64;
+                    return Ok(());
+                }
+                Err(error) if is_connection_error(error.code) => return Err(error),
+                Err(_) => {}
             }
 
             // One refused delete has failed the whole multi, so each target now gets its own.
@@ -144,7 +145,7 @@ impl<'a> Deletion<'a> {
 
         let results = join_all(batch.chunks(1).map(|it| delete_at_once(self.client, it))).await;
         for (target, result) in batch.iter().zip(results) {
-            match result.for_path(&target.path) {
+            match result {
                 Ok(()) => self.outcome.deleted += u64::from(target.facts.znodes),
                 Err(error) => self.record_failure(target, error)?,
             }
@@ -203,7 +204,7 @@ async fn read_versions(
     let mut versions = Vec::new();
     let mut level = vec![target.path.clone()];
     while !level.is_empty() {
-        let lists = join_all(level.iter().map(|path| client.children(path))).await;
+        let lists = client.children_each(&level).await;
         let mut below = Vec::new();
         for (path, list) in level.into_iter().zip(lists) {
             let list = match list {
@@ -223,8 +224,8 @@ async fn read_versions(
 }
 
 /// Deletes the targets in one multi, children first.
-async fn delete_at_once(client: &Client, targets: &[Target]) -> Result<(), MultiError> {
+async fn delete_at_once(client: &Client, targets: &[Target]) -> CommandResult {
     let znodes = targets.iter().flat_map(|target| target.versions.iter().rev());
-    let deletes = znodes.map(|(path, version)| Delete::new(path).version(*version));
-    deletes.fold(client.multi(), |multi, delete| multi.delete(delete)).await.map(drop)
+    let deletes = Vec::from_iter(znodes.map(|(path, version)| Write::delete(path, *version)));
+    send(client, &deletes).await.map_err(|failure| failure.error)
 }

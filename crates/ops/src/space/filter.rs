@@ -2,7 +2,7 @@
 
 use rookeeper_client::Stat;
 
-use super::member::Member;
+use crate::subtree::Member;
 use crate::subtree::{matches_glob, matches_pattern};
 
 const MINUTE_MS: i64 = 60_000;

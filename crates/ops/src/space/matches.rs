@@ -151,20 +151,39 @@ impl Matches {
     }
 
     pub(super) fn path(&self, index: u32) -> String {
-        let parent = |index: &u32| (*index > 0).then(|| self.node(*index).parent);
-        let upward: Vec<u32> = std::iter::successors(Some(index), parent).collect();
+        let mut path = String::new();
+        self.write_path(index, &mut Vec::new(), &mut path);
+        path
+    }
 
-        let path: String = upward.iter().rev().map(|it| self.name(*it)).collect();
-        if path.is_empty() { "/".to_owned() } else { path }
+    /// Replaces `path`. `upward` is a buffer that a caller of many keeps for its memory.
+    pub(super) fn write_path(&self, index: u32, upward: &mut Vec<u32>, path: &mut String) {
+        let parent = |index: &u32| (*index > 0).then(|| self.node(*index).parent);
+        upward.extend(std::iter::successors(Some(index), parent));
+
+        path.clear();
+        path.extend(upward.drain(..).rev().map(|it| self.name(it)));
+        if path.is_empty() {
+            path.push('/');
+        }
     }
 
     /// The matches in the order of `ls -R`, in which siblings come before their descendants.
     pub(super) fn in_listing_order(&self) -> Vec<u32> {
+        // Siblings are sorted already, unless their names have come from a member's files.
         let mut by_parent: Vec<u32> = (1..).take(self.nodes.len() - 1).collect();
-        by_parent.sort_unstable_by_key(|it| (self.node(*it).parent, self.name(*it)));
+        by_parent.sort_by_key(|it| self.node(*it).parent);
+        for siblings in
+            by_parent.chunk_by_mut(|one, next| self.node(*one).parent == self.node(*next).parent)
+        {
+            siblings.sort_unstable_by_key(|it| self.name(*it));
+        }
+
+        let mut starts = vec![0_u32; self.nodes.len() + 1];
+        self.nodes[1..].iter().for_each(|node| starts[node.parent as usize + 1] += 1);
+        (1..starts.len()).for_each(|it| starts[it] += starts[it - 1]);
         let children_of = |parent: u32| {
-            let rest = &by_parent[by_parent.partition_point(|it| self.node(*it).parent < parent)..];
-            &rest[..rest.partition_point(|it| self.node(*it).parent == parent)]
+            &by_parent[starts[parent as usize] as usize..starts[parent as usize + 1] as usize]
         };
 
         let mut listed = vec![0];

@@ -14,7 +14,6 @@ mod deletion;
 mod filter;
 mod groups;
 mod matches;
-mod member;
 mod owners;
 mod search;
 mod subtrees;
@@ -24,6 +23,5 @@ pub use cleanup::{CLEANUP_RATE, CLEANUP_WARNINGS, Cleanup, CleanupSummary, Owned
 pub use deletion::CleanupOutcome;
 pub use filter::{Filter, Range, ZnodeType};
 pub use groups::Group;
-pub use member::Member;
 pub use search::{Found, find};
-pub use walk::{Measured, Unreadable, WalkProgress, measure};
+pub use walk::{Measured, WalkProgress, measure};

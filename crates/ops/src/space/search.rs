@@ -10,9 +10,9 @@ use rookeeper_client::{Client, ErrorCode, Stat, Zxid};
 use super::age::{Age, Cutoff, last_change};
 use super::filter::{Filter, Range};
 use super::matches::{Facts, Matches};
-use super::member::Member;
 use super::subtrees::Subtrees;
-use super::walk::{StatWalk, Unreadable, WalkProgress};
+use super::walk::{StatWalk, WalkProgress};
+use crate::subtree::{Member, PathSample};
 use crate::undo::Chroot;
 
 /// To settle ages that are in doubt, a search reads as many znodes outside its subtree as inside,
@@ -29,7 +29,7 @@ pub struct Found {
     /// The number of znodes in the subtree.
     pub(super) scanned: u64,
     /// What the search could not see.
-    pub unreadable: Unreadable,
+    pub unreadable: PathSample,
 }
 
 impl Found {
@@ -43,8 +43,13 @@ impl Found {
         mut visit: impl FnMut(&str),
     ) -> CommandResult<u64> {
         let mut slices = Slices::open(client, &self.search, self.matches.take(), None).await?;
+        let mut upward = Vec::new();
+        let mut path = String::new();
         while let Some(matches) = slices.next().await? {
-            matches.in_listing_order().into_iter().for_each(|index| visit(&matches.path(index)));
+            for index in matches.in_listing_order() {
+                matches.write_path(index, &mut upward, &mut path);
+                visit(&path);
+            }
         }
         Ok(slices.in_doubt)
     }
@@ -170,7 +175,7 @@ impl AgeTest {
             Err(error) if error.code == Some(ErrorCode::NoAuth) => return Ok(()),
             walk => walk?,
         };
-        while walk.read < budget
+        while walk.walk.read < budget
             && let Some((path, stat)) = walk.next().await?
         {
             if let Some(stat) = stat {
@@ -253,7 +258,7 @@ impl<'a> Pass<'a> {
 
     fn add(&mut self, path: &str, stat: Option<&Stat>, matches: &mut Matches) -> CommandResult {
         let Search { root, filter, age } = &mut self.search;
-        self.recognizer.observe(&self.chroot.to_server(path));
+        self.chroot.observe(&mut self.recognizer, path);
         if let Some(stat) = stat {
             age.observe(path, stat);
         }
@@ -331,7 +336,7 @@ pub async fn find(
         pass.next_slice().await?;
     }
 
-    let Pass { mut search, mut walk, recognizer, .. } = pass;
+    let Pass { mut search, walk: StatWalk { mut walk, .. }, recognizer, .. } = pass;
     let scanned = walk.read;
     let unreadable = std::mem::take(&mut walk.unreadable);
     // This erases the progress bar before the next walk draws one.

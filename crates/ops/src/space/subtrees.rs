@@ -3,7 +3,7 @@
 use rookeeper_client::Stat;
 
 use super::matches::Facts;
-use crate::subtree::{MULTI_BYTES_MAX, WRITE_OVERHEAD_BYTES};
+use crate::subtree::batch::{DELETE_OVERHEAD_BYTES, MULTI_BYTES_MAX};
 
 /// A subtree of which the walk may find more znodes.
 struct Open {
@@ -30,7 +30,7 @@ impl Subtrees {
 
         // `/a-b` sorts between `/a` and `/a/b`, so the subtree need not be the last.
         let Some(open) = self.open.iter_mut().rfind(|open| open.root == root) else { return };
-        open.request_bytes += path.len() + WRITE_OVERHEAD_BYTES;
+        open.request_bytes += path.len() + DELETE_OVERHEAD_BYTES;
         if root != path {
             open.facts = open.facts.zip(facts).map(|(sum, znode)| sum.with_descendant(&znode));
         }

@@ -6,6 +6,7 @@ use command::CommandResult;
 
 use super::read::{Skipped, SubtreeReader};
 use super::{NodeCopy, Znodes};
+use crate::paths::is_within;
 
 /// How two subtrees differ at one path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,36 +49,42 @@ fn compare(sides: [Option<&NodeCopy>; 2], compares_counters: bool) -> Option<Dif
     }
 }
 
-/// Returns the relative paths at which two subtrees differ, and how.
+/// Returns the relative paths at which two subtrees differ apart from their counters, and how.
 #[must_use]
-pub fn differences<'a>(
-    left: &'a Znodes,
-    right: &'a Znodes,
-    compares_counters: bool,
-) -> Vec<(&'a str, Difference)> {
+pub fn differences<'a>(left: &'a Znodes, right: &'a Znodes) -> Vec<(&'a str, Difference)> {
     let all: BTreeSet<&str> = left.paths().chain(right.paths()).collect();
-    let how = |path| compare([left.get(path), right.get(path)], compares_counters);
+    let how = |path| compare([left.get(path), right.get(path)], false);
     all.into_iter().filter_map(|path| Some((path, how(path)?))).collect()
 }
 
 /// Like [`differences`], but reads both subtrees side by side and holds neither. `report` also gets
 /// the two counters. Returns what each side has left out.
+///
+/// Nothing is reported at or below a znode that is unreadable on either side.
 pub async fn stream_differences(
     [mut left, mut right]: [SubtreeReader; 2],
     compares_counters: bool,
     mut report: impl FnMut(&str, Difference, [u32; 2]),
 ) -> CommandResult<[Skipped; 2]> {
-    let mut next = [left.next().await?, right.next().await?];
-    while let Some(path) = next.iter().flatten().map(|(path, _)| path).min().cloned() {
-        let sides =
-            next.each_ref().map(|side| side.as_ref().filter(|it| it.0 == path).map(|it| &it.1));
-        if let Some(how) = compare(sides, compares_counters) {
-            report(&path, how, sides.map(|side| side.and_then(|it| it.counter).unwrap_or(0)));
+    let mut unknown: Vec<String> = Vec::new();
+    let mut next = [left.next_or_unreadable().await?, right.next_or_unreadable().await?];
+    while let Some(path) = next.iter().flatten().map(|(path, _)| path).min() {
+        let found = next.each_ref().map(|side| side.as_ref().filter(|it| it.0 == *path));
+        let sides = found.map(|side| side.and_then(|(_, copy)| copy.as_ref()));
+
+        unknown.retain(|directory| path.starts_with(directory));
+        if found.iter().flatten().any(|(_, copy)| copy.is_none()) {
+            unknown.push(path.clone());
+        } else if let Some(how) = compare(sides, compares_counters)
+            && !unknown.iter().any(|directory| is_within(path, directory))
+        {
+            report(path, how, sides.map(|side| side.and_then(|it| it.counter).unwrap_or(0)));
         }
 
-        for (side, reader) in next.iter_mut().zip([&mut left, &mut right]) {
-            if side.as_ref().is_some_and(|it| it.0 == path) {
-                *side = reader.next().await?;
+        let is_used = found.map(|side| side.is_some());
+        for ((side, reader), is_used) in next.iter_mut().zip([&mut left, &mut right]).zip(is_used) {
+            if is_used {
+                *side = reader.next_or_unreadable().await?;
             }
         }
     }

@@ -6,25 +6,25 @@
 //! a step of one.
 
 use std::collections::BTreeMap;
-use std::iter::repeat_n;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 
 use command::{CommandError, CommandResult};
-use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms};
+use rookeeper_client::{Client, Create, ErrorCode, MultiError, Perms};
 use wire::counter::{INTERIM_CHILD, request_data};
 
-use super::walk::{batch_length, error_of, for_each};
+use super::batch::{Capacity, Failure, MULTIS_IN_FLIGHT, Write, send_all};
 use super::znode::join;
 use super::znodes::Znodes;
 use crate::Progress;
 use crate::error::PathContext;
+use crate::pipeline::{error_of, for_each};
 
 /// The most that one copy adds to all its counters in single steps. Each is a logged create and
 /// delete.
 pub(crate) const STEPS_MAX: u32 = 10_000_000;
 
-/// The number of steps in one multi. Writes of other clients wait for it.
-const STEPS_PER_MULTI: usize = 500;
+/// So many single steps are about as quick as a jump, and need no ADMIN permission.
+const QUICK_STEPS: u64 = 500;
 
 /// The highest counter. The next create makes it negative.
 const COUNTER_MAX: u32 = i32::MAX.cast_unsigned();
@@ -69,15 +69,15 @@ pub enum Counters {
 }
 
 impl Counters {
-    /// Returns the counter to keep for a znode with this counter and these children, if any.
-    pub(super) fn select(self, counter: u32, children: &[String]) -> Option<u32> {
+    /// Returns the counter to keep for a znode with this counter, if any. `lowest` is the
+    /// [`lowest_number`] of its children.
+    pub(super) fn select(self, counter: u32, lowest: Option<u32>) -> Option<u32> {
         match self {
             Counters::All => (counter > 0).then_some(counter),
             Counters::Sequential => {
                 // The server cannot have assigned a number that the counter has not passed. Then
                 // the 0 keeps a copy from deriving its counter from such a name.
-                let lowest = children.iter().filter_map(|child| sequence_number(child)).min()?;
-                Some(if lowest < counter { counter } else { 0 })
+                Some(if lowest? < counter { counter } else { 0 })
             }
             Counters::None => None,
         }
@@ -89,6 +89,11 @@ pub(crate) fn sequence_number(path: &str) -> Option<u32> {
     let digits = path.get(path.len().checked_sub(10)?..)?;
     let number: i32 = digits.parse().ok()?;
     digits.bytes().all(|digit| digit.is_ascii_digit()).then_some(number.cast_unsigned())
+}
+
+/// Returns the lowest of the sequence numbers that end `names`.
+pub(super) fn lowest_number(names: &[String]) -> Option<u32> {
+    names.iter().filter_map(|name| sequence_number(name)).min()
 }
 
 /// True if `number`, which ends `path`, is large and is more likely a time or the end of a
@@ -124,11 +129,16 @@ impl Children<'_> {
 /// Summarizes the children of each parent, by the parent's relative path.
 pub(crate) fn children_by_parent(znodes: &Znodes) -> BTreeMap<&str, Children<'_>> {
     let mut parents: BTreeMap<&str, Children<'_>> = BTreeMap::new();
-    for path in znodes.paths() {
-        let Some((parent, _)) = path.rsplit_once('/') else { continue };
+    let mut paths =
+        znodes.paths().filter_map(|path| Some((path.rsplit_once('/')?.0, path))).peekable();
+
+    // Siblings are mostly neighbors, so each run of them takes one lookup.
+    while let Some(&(parent, _)) = paths.peek() {
         let children = parents.entry(parent).or_default();
-        if !children.add(path) {
-            children.ignored = Some(path);
+        while let Some((_, path)) = paths.next_if(|(next, _)| *next == parent) {
+            if !children.add(path) {
+                children.ignored = Some(path);
+            }
         }
     }
     parents
@@ -160,8 +170,7 @@ pub(crate) async fn choose_jumps(client: &Client, mut all: Vec<&mut Raise>) -> C
         all.iter().filter(|it| !it.jumps).map(|it| u64::from(it.steps)).sum()
     };
 
-    // A few steps are as quick as a jump, and need no ADMIN permission.
-    let is_far = single_steps(&all) > STEPS_PER_MULTI as u64;
+    let is_far = single_steps(&all) > QUICK_STEPS;
     // Only a leader that knows the request objects to its number.
     let is_supported = is_far
         && try_jump(client, &all[0].parent, u32::MAX).await? == Some(ErrorCode::BadArguments);
@@ -208,23 +217,32 @@ pub(crate) fn jump<'a>(child: &'a str, data: &'a str) -> Create<'a> {
     Create::new(child, data.as_bytes()).acl(&[])
 }
 
-/// Raises the counters.
-pub(crate) async fn raise(client: &Client, all: Vec<Raise>) -> CommandResult {
-    let (jumping, stepping): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it.jumps);
-    let mut progress = Progress::new("raising counters", jumping.len());
-    let jumped = for_each(&mut progress, jumping, error_of, |raise| {
-        let client = client.clone();
-        async move {
-            let child = interim_child(&raise.parent);
-            let data = request_data(raise.to());
-            let multi = client.multi().create(jump(&child, &data)).delete(Delete::new(&child));
-            multi.await.for_path(&child).map(drop).map_err(explain)
-        }
-    });
-    jumped.await.into_iter().collect::<CommandResult>()?;
-    drop(progress);
+/// Raises the counters, except those of the parents that have vanished and that `may_vanish` names.
+pub(super) async fn raise(
+    client: &Client,
+    all: Vec<Raise>,
+    may_vanish: impl Fn(&str) -> bool,
+) -> CommandResult {
+    let steps = all.iter().map(|it| if it.jumps { 1 } else { it.steps as usize });
+    let mut progress = Progress::new("raising counters", steps.sum());
+    let writes = Vec::from_iter(all.into_iter().map(Write::counter));
 
-    step(client, &stepping).await.map_err(explain)
+    let is_missing = |code| code == ErrorCode::NoNode;
+    let mut first_error = None;
+    let batches = Capacity::for_copy(client).batches(&writes);
+    send_all(client, batches, MULTIS_IN_FLIGHT, is_missing, |count, mut failures| {
+        progress.advance(count, 0);
+        failures.retain(|it| {
+            !(it.error.code.is_some_and(is_missing) && may_vanish(it.write.restored_path()))
+        });
+        let Some(Failure { error, .. }) = failures.into_iter().next() else {
+            return ControlFlow::Continue(());
+        };
+        first_error.get_or_insert(explain(error));
+        ControlFlow::Break(())
+    })
+    .await;
+    first_error.map_or(Ok(()), Err)
 }
 
 fn explain(error: CommandError) -> CommandError {
@@ -232,32 +250,6 @@ fn explain(error: CommandError) -> CommandError {
         return error.with_line("the new leader cannot raise a sequence counter in one step");
     }
     error.with_line("a sequence counter could not be raised; --no-counters skips that")
-}
-
-async fn step(client: &Client, all: &[Raise]) -> CommandResult {
-    // Servers since 3.8.4 and 3.9.2 send an event only to watchers that may read the znode.
-    let unreadable = [Acl::world(Perms::DELETE)];
-    let children: Vec<(String, usize)> =
-        all.iter().map(|it| (interim_child(&it.parent), it.steps as usize)).collect();
-    let mut progress = Progress::new("raising counters", children.iter().map(|it| it.1).sum());
-    let mut steps = children.iter().flat_map(|(child, steps)| repeat_n(child.as_str(), *steps));
-
-    loop {
-        let both = steps.clone().take(STEPS_PER_MULTI).flat_map(|child| [child, child]);
-        let length = batch_length(both).div_ceil(2);
-        let batch: Vec<&str> = steps.by_ref().take(length).collect();
-        if batch.is_empty() {
-            return Ok(());
-        }
-
-        let multi = batch.iter().fold(client.multi(), |multi, child| {
-            multi.create(Create::new(child, b"").acl(&unreadable)).delete(Delete::new(child))
-        });
-        let raised = multi.await;
-        let part = if let Err(MultiError::Part { part, .. }) = raised { part } else { 0 };
-        raised.for_path(batch.get(part / 2).unwrap_or(&""))?;
-        progress.advance(batch.len(), 0);
-    }
 }
 
 #[cfg(test)]
@@ -291,7 +283,7 @@ mod tests {
 
     #[test]
     fn only_a_number_below_the_counter_marks_a_sequential_parent() {
-        let select = |name: &str| Counters::Sequential.select(7, &[name.to_owned()]);
+        let select = |name: &str| Counters::Sequential.select(7, lowest_number(&[name.to_owned()]));
         assert_eq!(
             ["/n-0000000006", "/n-0000000007", "/plain"].map(select),
             [Some(7), Some(0), None]

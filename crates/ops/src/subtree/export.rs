@@ -1,6 +1,6 @@
 //! The file that `export` writes and `import` reads: a JSON array with one object per znode.
 
-use std::io::{self, BufWriter, Cursor, Read, Seek, Write};
+use std::io::{self, BufReader, BufWriter, Cursor, Read, Seek, Write};
 
 use command::{CommandError, CommandResult};
 use formats::escape::escape_json;
@@ -12,10 +12,14 @@ use crate::NodeContent;
 
 pub use super::export_parser::parse;
 
+const SPOOL_BUFFER_BYTES: usize = 256 << 10;
+
 /// An export that is collected in a spool, such as a temporary file, so that a failure leaves no
 /// partial output.
 pub struct Export<S: Write> {
     spool: BufWriter<S>,
+    /// The text of the last entry. The buffer is kept for its memory.
+    entry: Vec<u8>,
     is_empty: bool,
     /// The znodes whose children may still follow, each with the part of its counter that its
     /// children have not yet reached. Each path is a prefix of the next one.
@@ -27,7 +31,13 @@ pub struct Export<S: Write> {
 impl<S: Read + Write + Seek> Export<S> {
     /// Starts an export in an empty spool.
     pub fn new(spool: S) -> Export<S> {
-        Export { spool: BufWriter::new(spool), is_empty: true, open: Vec::new(), steps: 0 }
+        Export {
+            spool: BufWriter::with_capacity(SPOOL_BUFFER_BYTES, spool),
+            entry: Vec::new(),
+            is_empty: true,
+            open: Vec::new(),
+            steps: 0,
+        }
     }
 
     /// Adds a znode. The relative paths must ascend.
@@ -39,8 +49,9 @@ impl<S: Read + Write + Seek> Export<S> {
             content.acl = node.acl_entries().iter().map(acl::text).collect();
         }
 
-        let array =
-            escape_json(&serde_json::to_string_pretty(&[content]).map_err(CommandError::new)?);
+        self.entry.clear();
+        serde_json::to_writer_pretty(&mut self.entry, &[content]).map_err(CommandError::new)?;
+        let array = escape_json(str::from_utf8(&self.entry).map_err(CommandError::new)?);
         let entry = array.trim_start_matches('[').trim_end_matches("\n]");
         let separator = if self.is_empty { "" } else { "," };
         write!(self.spool, "{separator}{entry}").map_err(|error| spool_error(&error))?;
@@ -59,7 +70,7 @@ impl<S: Read + Write + Seek> Export<S> {
             self.steps -= 1;
         }
 
-        self.open.push((path.to_owned(), counter));
+        self.open.extend((counter > 0).then(|| (path.to_owned(), counter)));
         self.steps += u64::from(counter);
     }
 
@@ -80,7 +91,7 @@ impl<S: Read + Write + Seek> Export<S> {
         self.spool.rewind()?;
 
         out.write_all(b"[")?;
-        io::copy(self.spool.get_mut(), out)?;
+        io::copy(&mut BufReader::with_capacity(SPOOL_BUFFER_BYTES, self.spool.get_mut()), out)?;
         out.write_all(if self.is_empty { b"]\n" } else { b"\n]\n" })?;
         out.flush()
     }

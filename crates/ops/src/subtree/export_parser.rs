@@ -16,6 +16,9 @@ use crate::{NodeContent, acl};
 /// The number of bytes that are examined for the format and the encoding.
 const HEAD_BYTES: u64 = 64 << 10;
 
+/// The part of a file that is in memory at a time.
+const BLOCK_BYTES: usize = 2 << 20;
+
 /// Parses and validates a whole file. Each returned path is empty or a valid absolute path, so
 /// appending it to a target cannot lead outside of the target.
 pub fn parse(mut input: impl Read) -> Result<Znodes, String> {
@@ -41,23 +44,83 @@ pub fn parse(mut input: impl Read) -> Result<Znodes, String> {
 }
 
 fn parse_utf8(input: &mut dyn Read) -> Result<Znodes, String> {
-    let mut json = serde_json::Deserializer::from_reader(BufReader::new(input));
     let mut entries = Entries::default();
+    let (rest, skipped) = parse_in_blocks(input, &mut entries)?;
+
+    let mut json =
+        serde_json::Deserializer::from_reader(BufReader::new(rest.as_slice().chain(input)));
     if let Err(error) = json.deserialize_seq(&mut entries).and_then(|()| json.end()) {
-        return Err(entries.refusal.unwrap_or_else(|| describe_error(&error)));
+        return Err(entries.refusal.unwrap_or_else(|| describe_error(&error, skipped)));
     }
 
     let describe = |Duplicate { index, path }| locate(index, &path, "the path appears twice");
     entries.znodes.finish().map_err(describe)
 }
 
-fn describe_error(error: &serde_json::Error) -> String {
+/// The part of a file that is parsed already.
+#[derive(Clone, Copy, Default)]
+struct Skipped {
+    lines: usize,
+    /// The bytes after those lines.
+    columns: usize,
+}
+
+/// Takes entries while they are valid and another follows, because serde_json parses a slice three
+/// times as fast as a reader. Returns what it has read beyond them, as the start of an array.
+fn parse_in_blocks(
+    input: &mut dyn Read,
+    entries: &mut Entries,
+) -> Result<(Vec<u8>, Skipped), String> {
+    let mut block = Vec::new();
+    let mut skipped = Skipped::default();
+    loop {
+        let room = BLOCK_BYTES.saturating_sub(block.len()) as u64;
+        input.take(room).read_to_end(&mut block).map_err(|error| error.to_string())?;
+        let Some(mut rest) = block.trim_ascii_start().strip_prefix(b"[") else { break };
+
+        let mut comma = 0;
+        while let Some((entry, after_comma)) = split_entry(rest) {
+            entries.add(&entry)?;
+            rest = after_comma;
+            comma = block.len() - rest.len() - 1;
+        }
+        if comma == 0 {
+            break;
+        }
+
+        let mut lines = block[..comma].rsplit(|byte| *byte == b'\n');
+        let columns = lines.next().map_or(0, <[u8]>::len);
+        skipped = match lines.count() {
+            0 => Skipped { columns: skipped.columns + columns, ..skipped },
+            count => Skipped { lines: skipped.lines + count, columns },
+        };
+        block.drain(..comma);
+        block[0] = b'[';
+    }
+    Ok((block, skipped))
+}
+
+/// Returns the first entry and what follows its comma, if another entry starts there.
+fn split_entry(text: &[u8]) -> Option<(NodeContent, &[u8])> {
+    let mut values = serde_json::Deserializer::from_slice(text).into_iter();
+    let entry = values.next()?.ok()?;
+    let rest = text[values.byte_offset()..].trim_ascii_start().strip_prefix(b",")?;
+    rest.trim_ascii_start().starts_with(b"{").then_some((entry, rest))
+}
+
+fn describe_error(error: &serde_json::Error, skipped: Skipped) -> String {
+    let line = skipped.lines + error.line();
+    let column = error.column() + if error.line() == 1 { skipped.columns } else { 0 };
+
     // serde_json reveals the kind of a syntax error only in its text.
     let text = error.to_string();
-    if text.starts_with("invalid unicode code point") {
-        return format!("line {} is not valid UTF-8; save the file as UTF-8", error.line());
+    match text.rsplit_once(" at line ").filter(|_| error.line() > 0) {
+        Some(("invalid unicode code point", _)) => {
+            format!("line {line} is not valid UTF-8; save the file as UTF-8")
+        }
+        Some((cause, _)) => format!("{cause} at line {line} column {column}"),
+        None => text,
     }
-    text
 }
 
 fn locate(index: usize, path: &str, reason: &str) -> String {
@@ -68,8 +131,19 @@ fn locate(index: usize, path: &str, reason: &str) -> String {
 #[derive(Default)]
 struct Entries {
     znodes: ZnodesBuilder,
+    count: usize,
     /// Why an entry with valid JSON was refused.
     refusal: Option<String>,
+}
+
+impl Entries {
+    fn add(&mut self, entry: &NodeContent) -> Result<(), String> {
+        let (path, node) =
+            parse_entry(entry).map_err(|reason| locate(self.count, &entry.path, &reason))?;
+        self.znodes.push(path, node);
+        self.count += 1;
+        Ok(())
+    }
 }
 
 impl<'de> Visitor<'de> for &mut Entries {
@@ -80,13 +154,8 @@ impl<'de> Visitor<'de> for &mut Entries {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut array: A) -> Result<(), A::Error> {
-        let mut index = 0;
         while let Some(entry) = array.next_element::<NodeContent>()? {
-            let (path, node) = parse_entry(&entry).map_err(|reason| {
-                A::Error::custom(self.refusal.insert(locate(index, &entry.path, &reason)))
-            })?;
-            self.znodes.push(path, node);
-            index += 1;
+            self.add(&entry).map_err(|reason| A::Error::custom(self.refusal.insert(reason)))?;
         }
         Ok(())
     }
@@ -103,7 +172,7 @@ fn parse_entry(entry: &NodeContent) -> Result<(&str, NodeCopy), String> {
     let acl = (!acl.is_empty()).then(|| Arc::new(acl));
 
     let data = entry.data()?.map(Vec::into_boxed_slice);
-    Ok((path, NodeCopy { data, acl, version: 0, counter: entry.counter }))
+    Ok((path, NodeCopy { data, acl, counter: entry.counter, ..NodeCopy::default() }))
 }
 
 #[cfg(test)]
@@ -148,6 +217,22 @@ mod tests {
         let wide: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert!(parse(marked.as_bytes()) == expected);
         assert!(parse(wide.as_slice()) == expected);
+    }
+
+    #[test]
+    fn an_error_after_several_blocks_has_its_place_in_the_file() {
+        let text = "x".repeat(1000);
+        let entries =
+            Vec::from_iter((0..5000).map(|n| format!(r#"{{"path":"/{n}","text":"{text}"}}"#)));
+        for (separator, end) in [(",", ",]"), (",\n ", ", {\"path\" 1}]"), ("\r\n,", "]]")] {
+            let start = format!("\n[{}", entries.join(separator));
+            assert_eq!(parse(format!("{start}]").as_bytes()).map(|it| it.len()), Ok(5000));
+
+            let file = start + end;
+            let expected =
+                serde_json::from_reader::<_, Vec<NodeContent>>(file.as_bytes()).unwrap_err();
+            assert_eq!(parse(file.as_bytes()).err(), Some(expected.to_string()));
+        }
     }
 
     #[test]

@@ -1,22 +1,20 @@
 //! The checks of a source and a target, and the deletion that turns a copy into a move.
 
 use command::{CommandError, CommandResult};
-use rookeeper_client::{Client, Delete};
+use rookeeper_client::{Client, ReadError};
 
-use super::delete::check_deletable;
-use super::walk::{DELETE_BATCH, batch_length};
-use super::znode::join;
+use super::batch::Write;
+use super::counters::Counters;
+use super::delete::{DELETE_BATCH, Deleter, OnConflict, check_deletable, distinct};
+use super::sample::PathSample;
+use super::znode::{NodeCopy, Revision, counter_of, join};
 use super::znodes::Znodes;
-use crate::error::is_connection_error;
-
-fn is_inside(path: &str, root: &str) -> bool {
-    let rest = path.strip_prefix(root.trim_end_matches('/'));
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
+use crate::error::read_error;
+use crate::paths::{is_within, parent_of};
 
 /// Fails if copying `source` to `target` would write into the source.
 pub fn check_target_outside(source: &str, target: &str) -> CommandResult {
-    if is_inside(target, source) {
+    if is_within(target, source) {
         return Err(CommandError::new(format!(
             "the target {target} is inside the source subtree {source}"
         )));
@@ -36,7 +34,7 @@ pub fn check_removable(path: &str) -> CommandResult {
 pub fn check_movable(source: &str, target: &str, overwrite: bool) -> CommandResult {
     check_removable(source)?;
     // Without `overwrite`, `/` is the only ancestor that can be a target, and nothing is replaced.
-    if is_inside(source, target) && (overwrite || target != "/") {
+    if is_within(source, target) && (overwrite || target != "/") {
         return Err(CommandError::new(format!(
             "{source} cannot be moved onto its ancestor {target}"
         )));
@@ -50,37 +48,88 @@ pub async fn check_source_deletable(
     source: &str,
     nodes: &Znodes,
 ) -> CommandResult {
-    check_deletable(client, nodes.paths().map(|below| join(source, below))).await
+    let inside = distinct(nodes.paths().filter_map(|below| Some(below.rsplit_once('/')?.0)));
+    let inside = inside.into_iter().map(|below| join(source, below));
+    check_deletable(client, parent_of(source).map(str::to_owned).into_iter().chain(inside)).await
 }
 
-/// Returns the paths and versions of the znodes that were read from `source`, parents first.
-#[must_use]
-pub fn source_versions(source: &str, nodes: &Znodes) -> Vec<(String, i32)> {
-    nodes.iter().map(|(below, node)| (join(source, below), node.version)).collect()
-}
+/// Deletes the source of a move, given what was read from it. A znode that was created or changed
+/// since the copy is not at the target, so it stays. `overwrite` names the option that finishes
+/// such a move.
+pub async fn delete_copied(
+    client: &Client,
+    source: &str,
+    copied: &Znodes,
+    counters: Counters,
+    overwrite: &str,
+) -> CommandResult {
+    let mut deleter = Deleter::new(client, copied.len(), OnConflict::Continue);
 
-/// Deletes the source of a move, given what was read from it. The deletes are conditional: a znode
-/// created or changed since the copy is not at the target, so it must stay.
-pub async fn delete_copied(client: &Client, source: &str, copied: &Znodes) -> CommandResult {
-    let mut remaining = copied.len();
-    while remaining > 0 {
-        let children_first = (0..remaining).rev().take(DELETE_BATCH);
-        let mut paths: Vec<String> =
-            children_first.clone().map(|index| join(source, copied.path(index))).collect();
-        paths.truncate(batch_length(paths.iter().map(String::as_str)));
+    let kept_counter = |it: &NodeCopy| (counters == Counters::All).then(|| it.counter.unwrap_or(0));
 
-        let deletes =
-            paths.iter().zip(children_first).fold(client.multi(), |multi, (path, index)| {
-                multi.delete(Delete::new(path).version(copied.node(index).version))
-            });
-        deletes.await.map_err(|error| {
-            let text = format!(
-                "failed to delete {source} after copying; some or all of it remains: {error}"
-            );
-            let code = error.code().filter(|code| is_connection_error(Some(*code)));
-            CommandError { code, ..CommandError::new(text) }
-        })?;
-        remaining -= paths.len();
+    // The server itself deletes a container or a TTL znode whose children this move has deleted.
+    let is_reaped = |it: &NodeCopy| it.lifetime.is_some() && kept_counter(it) != Some(0);
+    let mut revived = PathSample::default();
+    let mut on_gone = |path: &str| {
+        if copied.get(&path[source.len()..]).is_some_and(|it| !is_reaped(it)) {
+            revived.record(path);
+        }
+    };
+
+    let mut children_first = (0..copied.len()).rev().peekable();
+    while children_first.peek().is_some() && !deleter.has_stopped {
+        let indexes = children_first.by_ref().take(DELETE_BATCH);
+        let znodes = indexes.map(|index| {
+            let node = copied.node(index);
+            (join(source, copied.path(index)), node.revision, kept_counter(node))
+        });
+        let deletes = keep_unchanged(client, znodes.collect(), &mut deleter, &mut on_gone).await;
+        if !deleter.has_stopped {
+            deleter.delete(deletes.into_iter(), DELETE_BATCH, &mut on_gone).await;
+        }
     }
-    Ok(())
+
+    let done = deleter.done;
+    let revived = (!revived.is_empty()).then(|| {
+        format!("these were deleted after they were copied, so the target has them: {revived}")
+    });
+    let error = match (&done.error, revived) {
+        (None, None) => return Ok(()),
+        (None, Some(revived)) => {
+            return Err(CommandError::new(format!("{source} is moved, but not exactly"))
+                .with_line(&revived));
+        }
+        (Some(error), revived) => {
+            revived.iter().fold(error.clone(), |error, line| error.with_line(line))
+        }
+    };
+    Err(error.with_line(&format!(
+        "the move is incomplete: the copy is done, but of {source}, {}; repeat it with {overwrite}",
+        done.summary()
+    )))
+}
+
+/// Returns the deletes of the znodes that are as they were copied. The version of a delete shows
+/// no new ACL, no advanced counter and no other znode at its path, so each is read just before.
+async fn keep_unchanged(
+    client: &Client,
+    znodes: Vec<(String, Revision, Option<u32>)>,
+    deleter: &mut Deleter<'_>,
+    mut on_gone: impl FnMut(&str),
+) -> Vec<Write> {
+    let stats = client.stat_each(znodes.iter().map(|(path, ..)| path)).await;
+
+    let mut deletes = Vec::with_capacity(znodes.len());
+    for ((path, revision, counter), stat) in znodes.iter().zip(stats) {
+        let is_unchanged = |stat| {
+            Revision::of(stat) == *revision && counter.is_none_or(|it| counter_of(stat) == it)
+        };
+        match stat {
+            Ok(ref stat) if is_unchanged(stat) => deletes.push(Write::delete(path, stat.version)),
+            Ok(_) | Err(ReadError::NoAuth) => deleter.keep_changed(path),
+            Err(ReadError::NoNode) => on_gone(path),
+            Err(error) => deleter.stop(read_error(&error, path)),
+        }
+    }
+    deletes
 }

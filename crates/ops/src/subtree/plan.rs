@@ -4,22 +4,36 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use command::{CommandError, CommandResult};
-use rookeeper_client::{Client, ErrorCode, Perms, ReadError};
+use command::CommandResult;
+use rookeeper_client::{Client, Perms};
 
 use super::counters::{Children, Counters, Raise, children_by_parent, choose_jumps};
-use super::walk::{TASK_ITEMS, error_of, for_each};
-use super::znode::{NodeCopy, SharedAcl, counter_of, join};
+use super::target::{Existing, check_parent, check_unlisted_parents, inspect_target};
+use super::znode::{NodeCopy, join};
 use super::znodes::Znodes;
-use crate::error::PathContext;
+use crate::acl;
 use crate::permissions::{self, Need};
-use crate::{Progress, acl};
+
+/// Which of the target's znodes a copy may overwrite.
+#[derive(Clone, Copy)]
+pub enum Overwrite<'p> {
+    /// None. One that exists is an error.
+    No,
+    /// All, also those that change during the copy.
+    Yes,
+    /// Those that the user has seen, as long as they are unchanged.
+    Previewed(&'p Znodes),
+}
 
 /// How a subtree is written.
 #[derive(Clone, Copy)]
 pub struct WriteOptions<'n> {
-    /// True if existing znodes are overwritten. Otherwise they are an error.
-    pub overwrite: bool,
+    /// What happens to existing znodes.
+    pub overwrite: Overwrite<'n>,
+    /// What an error calls the option that permits it.
+    pub overwrite_option: &'static str,
+    /// The source of a move, whose container and TTL znodes keep their types.
+    pub moved_from: Option<&'n str>,
     /// With [`Counters::None`], no counter is raised. Otherwise the znodes specify their counters.
     pub counters: Counters,
     /// Receives each way in which the result may surprise the user, before the first write.
@@ -28,18 +42,10 @@ pub struct WriteOptions<'n> {
     pub trace: &'n dyn Fn(&str),
 }
 
-/// A znode that exists at the target.
-#[derive(Clone, Default)]
-pub(super) struct Existing {
-    /// Its ACL, if both that and the data are replaced.
-    pub(super) old_acl: Option<SharedAcl>,
-    pub(super) data_differs: bool,
-    pub(super) acl_differs: bool,
-    /// The znode may be ephemeral, or complete after an interrupted copy. It is not written.
-    pub(super) is_unreadable: bool,
-    /// Its ACL permits everything to every client.
-    is_open: bool,
-    counter: u32,
+impl WriteOptions<'_> {
+    pub(super) fn overwrites(&self) -> bool {
+        !matches!(self.overwrite, Overwrite::No)
+    }
 }
 
 /// The writes for one znode.
@@ -94,7 +100,12 @@ impl<'a> Plan<'a> {
         znodes: &'a mut Znodes,
         options: WriteOptions<'_>,
     ) -> CommandResult<Plan<'a>> {
-        for (below, node) in znodes.iter().filter(|(_, node)| node.has_restricted_acl()) {
+        znodes.omit_open_acls();
+        if options.moved_from.is_none() {
+            (0..znodes.len()).for_each(|index| znodes.node_mut(index).lifetime = None);
+        }
+
+        for (below, node) in znodes.iter().filter(|(_, node)| node.acl.is_some()) {
             let path = join(target, below);
             node.check_acl_not_masked(&path)?;
             if let Some(problem) = node.acl_entries().iter().find_map(acl::unusable_digest) {
@@ -102,11 +113,13 @@ impl<'a> Plan<'a> {
             }
         }
 
-        let existing = inspect_target(client, target, znodes, options.overwrite).await?;
-        check_unlisted_parents(client, target, znodes).await?;
+        check_parent(client, target).await?;
+        let existing = inspect_target(client, target, znodes, options).await?;
 
         let mut plan = Plan { target, znodes, existing, parents: BTreeMap::new() };
-        plan.parents = plan.find_parents(options);
+        let (parents, unlisted) = plan.find_parents(options);
+        check_unlisted_parents(client, unlisted).await?;
+        plan.parents = parents;
 
         let raises = plan.parents.values_mut().filter_map(|parent| parent.raise.as_mut());
         choose_jumps(client, raises.collect()).await?;
@@ -187,9 +200,10 @@ impl<'a> Plan<'a> {
         self.existing.get(index)?.as_ref()
     }
 
-    /// Finds the znodes that get children, or whose counter must be raised.
-    fn find_parents(&self, options: WriteOptions<'_>) -> BTreeMap<usize, Parent> {
-        let children = children_by_parent(self.znodes);
+    /// Finds the znodes that get children, or whose counter must be raised. Also returns the paths
+    /// of the parents that an edited file leaves out.
+    fn find_parents(&self, options: WriteOptions<'_>) -> (BTreeMap<usize, Parent>, Vec<String>) {
+        let mut children = children_by_parent(self.znodes).into_iter().peekable();
         let mut existing_children: BTreeMap<&str, u32> = BTreeMap::new();
         for (below, _) in self.znodes.paths().zip(&self.existing).filter(|(_, it)| it.is_some()) {
             if let Some((parent, _)) = below.rsplit_once('/') {
@@ -197,9 +211,14 @@ impl<'a> Plan<'a> {
             }
         }
 
-        let mut parents = BTreeMap::new();
+        let mut parents = Vec::new();
+        let mut unlisted = Vec::new();
         for (index, (below, node)) in self.znodes.iter().enumerate() {
-            let children = children.get(below).copied().unwrap_or_default();
+            // Both sequences ascend, and each parent is lower than its last child.
+            while let Some((parent, _)) = children.next_if(|(parent, _)| *parent < below) {
+                unlisted.push(join(self.target, parent));
+            }
+            let children = children.next_if(|(parent, _)| *parent == below).unwrap_or_default().1;
             let new_children = children.count - existing_children.get(below).unwrap_or(&0);
 
             let existing = self.existing(index);
@@ -220,10 +239,10 @@ impl<'a> Plan<'a> {
             });
 
             if new_children > 0 || raise.is_some() {
-                parents.insert(index, Parent { new_children, raise });
+                parents.push((index, Parent { new_children, raise }));
             }
         }
-        parents
+        (BTreeMap::from_iter(parents), unlisted)
     }
 }
 
@@ -259,112 +278,4 @@ fn counter_steps(
     }
 
     wanted.saturating_sub(reached)
-}
-
-/// An edited file may leave out the parent of a znode, which the target must then have.
-async fn check_unlisted_parents(client: &Client, target: &str, znodes: &Znodes) -> CommandResult {
-    let parents = children_by_parent(znodes).into_keys();
-    let unlisted = parents.filter(|below| znodes.get(below).is_none()).collect();
-
-    let check = |below| {
-        let client = client.clone();
-        let path = join(target, below);
-        async move {
-            match client.acl(&path).await {
-                // Creating a child takes no permission to read its parent.
-                Ok(_) | Err(ReadError::NoAuth) => Ok(()),
-                Err(ReadError::NoNode) => {
-                    let missing = crate::request_error(Some(ErrorCode::NoNode), &"", &path);
-                    Err(missing.with_line(
-                        "nothing was written; create this parent, or add it to the file",
-                    ))
-                }
-                Err(error) => Err(error).for_path(&path),
-            }
-        }
-    };
-    for_each(&mut Progress::hidden(), unlisted, error_of, check).await.into_iter().collect()
-}
-
-/// Returns what the target has in the place of each znode; nothing if the target does not exist.
-async fn inspect_target(
-    client: &Client,
-    target: &str,
-    znodes: &mut Znodes,
-    overwrite: bool,
-) -> CommandResult<Vec<Option<Existing>>> {
-    client.sync(target).await.for_path(target)?;
-    if client.acl(target).await.is_err_and(|error| error == ReadError::NoNode) {
-        return Ok(Vec::new());
-    }
-
-    let mut progress = Progress::new("checking the target", znodes.len());
-    let mut found = Vec::with_capacity(znodes.len());
-    while found.len() < znodes.len() {
-        // The requests run in another task, so each takes its znode along and returns it.
-        let batch = (found.len()..znodes.len()).take(TASK_ITEMS).collect();
-        let inspect_one = |index| {
-            let client = client.clone();
-            let path = join(target, znodes.path(index));
-            let node = znodes.take(index);
-            async move { Ok((inspect(&client, &path, &node, overwrite).await?, node)) }
-        };
-
-        let results = for_each(&mut progress, batch, error_of, inspect_one).await;
-        for result in results {
-            let (existing, node) = result?;
-            *znodes.node_mut(found.len()) = node;
-            found.push(existing);
-        }
-    }
-    Ok(found)
-}
-
-/// Compares `node` with the znode at `path`, if that exists. Fails if it must not be overwritten.
-pub(super) async fn inspect(
-    client: &Client,
-    path: &str,
-    node: &NodeCopy,
-    overwrite: bool,
-) -> CommandResult<Option<Existing>> {
-    let (acl, stat) = match client.acl(path).await {
-        Err(ReadError::NoNode) => return Ok(None),
-        // `/` always exists. Its data and ACL are handled after the copy.
-        Ok((_, stat)) if !overwrite && path == "/" => {
-            return Ok(Some(Existing { counter: counter_of(&stat), ..Existing::default() }));
-        }
-        Err(ReadError::NoAuth) if !overwrite && path == "/" => {
-            return Ok(Some(Existing::default()));
-        }
-        // The copy would be deleted with the session that owns the znode.
-        Ok((_, stat)) if stat.ephemeral_owner != 0 && overwrite => {
-            return Err(CommandError::new(format!("{path} is ephemeral; nothing was written")));
-        }
-        Ok(_) | Err(ReadError::NoAuth) if !overwrite => {
-            let exists = crate::request_error(Some(ErrorCode::NodeExists), &"", path);
-            return Err(exists.with_line("nothing was written; -f overwrites existing znodes"));
-        }
-        Err(ReadError::NoAuth) => {
-            return Ok(Some(Existing { is_unreadable: true, ..Existing::default() }));
-        }
-        read => read.for_path(path)?,
-    };
-
-    let data_differs = match client.get(path).await {
-        Err(ReadError::NoAuth) => true,
-        read => read
-            .map(|it| (!it.is_null).then_some(&it.data[..]) != node.data.as_deref())
-            .for_path(path)?,
-    };
-    let acl_differs = node.acl.as_ref().is_some_and(|wanted| **wanted != acl);
-    let is_open = permissions::is_open(&acl, Perms::ALL);
-
-    Ok(Some(Existing {
-        old_acl: (data_differs && acl_differs).then(|| acl.into()),
-        data_differs,
-        acl_differs,
-        is_unreadable: false,
-        is_open,
-        counter: counter_of(&stat),
-    }))
 }

@@ -1,123 +1,65 @@
 //! Reads the znodes of a subtree for a copy.
 
-use std::time::Duration;
-
 use command::{CommandError, CommandResult};
-use rookeeper_client::{Client, ErrorCode, Node, ReadError};
+use rookeeper_client::{Client, Lifetime, ReadError};
 
 use super::counters::Counters;
-use super::stream::SubtreeStream;
-use super::znode::{NodeCopy, counter_of};
+use super::sample::PathSample;
+use super::walk::{Descent, Detail, Entry, Found, Rules, Walk, Znode};
+use super::znode::{NodeCopy, Revision, counter_of};
 use super::znodes::{Znodes, ZnodesBuilder};
-use crate::error::{PathContext, check_path};
+use crate::error::PathContext;
 
-/// What [`read_subtree`] left out.
+/// What a copy leaves out.
 #[derive(Clone, Default)]
 pub struct Skipped {
     /// The number of znodes.
     pub count: usize,
-    /// How many of them this session may not read. The others are ephemeral or were deleted.
+    /// How many of them this session may not read. The others are ephemeral.
     pub unreadable: usize,
-    /// The first znode whose children were all deleted and whose counter is not kept, and the
-    /// number of such znodes.
-    emptied: Option<(String, usize)>,
+    /// The znodes whose children were all deleted, and whose counter is not kept.
+    emptied: PathSample,
+    /// The container and TTL znodes.
+    temporary: PathSample,
+    /// True if the server has not told the type of a znode.
+    lacks_types: bool,
 }
 
 impl Skipped {
-    /// An emptied queue looks like any other emptied parent, so only the user can tell whether its
-    /// counter matters.
+    /// Says what the copy loses besides whole znodes. Only a move keeps the types (C-146).
     #[must_use]
-    pub fn counter_notice(&self) -> Option<String> {
-        let (first, count) = self.emptied.as_ref()?;
-        let others = match count - 1 {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
-        Some(format!(
-            "sequence numbers restart at 0 in the copy of an emptied parent: {first}{others}; \
-             --counters keeps all counters"
-        ))
+    pub fn notices(&self, is_move: bool) -> Vec<String> {
+        let Skipped { emptied, temporary, .. } = self;
+        let mut notices = Vec::new();
+
+        // An emptied queue looks like any other emptied parent, so only the user can tell whether
+        // its counter matters.
+        if !emptied.is_empty() {
+            notices.push(format!(
+                "sequence numbers restart at 0 in the copy of an emptied parent: {emptied}; \
+                 --counters keeps all counters"
+            ));
+        }
+        if !temporary.is_empty() && !is_move {
+            notices.push(format!("these container or TTL znodes become persistent: {temporary}"));
+        }
+        if self.lacks_types {
+            notices.push(
+                "this server does not reveal container and TTL znodes, so any that there are \
+                 become persistent"
+                    .to_owned(),
+            );
+        }
+        notices
     }
-}
-
-/// Reads one znode, and whether it has children. Returns `None` if it is ephemeral or was deleted.
-pub(super) async fn read_znode(
-    client: &Client,
-    path: &str,
-) -> CommandResult<Option<(NodeCopy, bool)>> {
-    let (node, (acl, _)) = match tokio::try_join!(client.get(path), client.acl(path)) {
-        Err(ReadError::NoNode) => return Ok(None),
-        read => read.for_path(path)?,
-    };
-
-    let Node { data, is_null, stat } = node;
-    let copy = NodeCopy {
-        data: (!is_null).then(|| data.into()),
-        acl: Some(acl.into()),
-        version: stat.version,
-        counter: Some(counter_of(&stat)),
-    };
-    Ok((stat.ephemeral_owner == 0).then_some((copy, stat.num_children > 0)))
-}
-
-/// Reads a znode without its children. Also returns the size of its data.
-pub async fn read_parent(
-    client: &Client,
-    path: &str,
-    counters: Counters,
-) -> CommandResult<(NodeCopy, usize)> {
-    let (mut copy, _) = read_znode(client, path).await?.ok_or(ReadError::NoNode).for_path(path)?;
-    let children = client.children(path).await.for_path(path)?;
-    copy.counter = counters.select(copy.counter.unwrap_or(0), &children.names);
-    let data_bytes = copy.data.as_ref().map_or(0, |data| data.len());
-    Ok((copy, data_bytes))
-}
-
-/// What a copy finds at a path.
-enum Found {
-    Znode {
-        copy: NodeCopy,
-        is_emptied: bool,
-    },
-    /// An ephemeral znode, or none anymore.
-    Nothing,
-    Unreadable,
-}
-
-async fn find(
-    client: &Client,
-    path: &str,
-    counters: Counters,
-) -> CommandResult<(Found, Vec<String>)> {
-    let Some((mut copy, has_children)) = read_znode(client, path).await? else {
-        return Ok((Found::Nothing, Vec::new()));
-    };
-
-    let mut counter = copy.counter.unwrap_or(0);
-    let mut names = Vec::new();
-    if has_children {
-        let children = match client.children(path).await {
-            Err(ReadError::NoNode) => return Ok((Found::Nothing, names)),
-            children => children.for_path(path)?,
-        };
-        // The counter must cover the children that were created since the first read.
-        counter = counter_of(&children.stat);
-        names = children.names;
-    }
-
-    copy.counter = counters.select(counter, &names);
-    let is_emptied = counters == Counters::Sequential && counter > 0 && names.is_empty();
-
-    // `/zookeeper` belongs to the ensemble and is not copied.
-    names.retain(|name| path != "/" || name != "zookeeper");
-    Ok((Found::Znode { copy, is_emptied }, names))
 }
 
 /// Reads a subtree one znode at a time, except those that are ephemeral, unreadable or deleted
 /// meanwhile.
 pub struct SubtreeReader {
-    stream: SubtreeStream<Found>,
+    walk: Walk,
     root_len: usize,
+    counters: Counters,
     skipped: Skipped,
 }
 
@@ -128,42 +70,78 @@ impl SubtreeReader {
         root: &str,
         counters: Counters,
     ) -> CommandResult<SubtreeReader> {
-        let read = move |client: Client, path: String| async move {
-            match find(&client, &path, counters).await {
-                Err(CommandError { code: Some(ErrorCode::NoAuth), .. }) => {
-                    Ok((Found::Unreadable, Vec::new()))
-                }
-                found => found,
-            }
-        };
-        let bytes_of = |found: &Found| match found {
-            Found::Znode { copy, .. } => copy.data.as_ref().map_or(0, |data| data.len()),
-            Found::Nothing | Found::Unreadable => 0,
-        };
+        SubtreeReader::open_with(client, root, counters, Rules::new(Detail::PersistentData)).await
+    }
 
-        let stream = SubtreeStream::open(client, check_path(root)?, bytes_of, read).await?;
-        Ok(SubtreeReader {
-            stream,
-            root_len: root.trim_end_matches('/').len(),
-            skipped: Skipped::default(),
-        })
+    async fn open_with(
+        client: &Client,
+        root: &str,
+        counters: Counters,
+        rules: Rules,
+    ) -> CommandResult<SubtreeReader> {
+        // `/zookeeper` belongs to the ensemble and is not copied.
+        let walk = Walk::open(client, root, Rules { skips_reserved: true, ..rules }).await?;
+        let root_len = root.trim_end_matches('/').len();
+        Ok(SubtreeReader { walk, root_len, counters, skipped: Skipped::default() })
     }
 
     /// Returns the znode with the next relative path, or `None` at the end.
     pub async fn next(&mut self) -> CommandResult<Option<(String, NodeCopy)>> {
-        while let Some((path, found)) = self.stream.next().await? {
-            if let Found::Znode { copy, is_emptied } = found {
-                let below = path[self.root_len..].trim_end_matches('/').to_owned();
-                if is_emptied {
-                    self.skipped.emptied.get_or_insert((path, 0)).1 += 1;
-                }
+        while let Some((below, copy)) = self.next_or_unreadable().await? {
+            if let Some(copy) = copy {
                 return Ok(Some((below, copy)));
             }
-
-            self.skipped.count += 1;
-            self.skipped.unreadable += usize::from(matches!(found, Found::Unreadable));
         }
         Ok(None)
+    }
+
+    /// Like [`next`](Self::next), but also returns the path of each unreadable znode.
+    pub(super) async fn next_or_unreadable(
+        &mut self,
+    ) -> CommandResult<Option<(String, Option<NodeCopy>)>> {
+        while let Some(Entry { mut path, found }) = self.walk.next().await? {
+            let copy = match found {
+                Found::Name => continue,
+                Found::Znode(znode) if znode.stat.ephemeral_owner != 0 => {
+                    self.skipped.count += 1;
+                    continue;
+                }
+                Found::Znode(znode) => Some(self.copy(&path, znode)),
+                Found::Unreadable => {
+                    self.skipped.count += 1;
+                    self.skipped.unreadable += 1;
+                    None
+                }
+            };
+
+            // The root `/` has the empty relative path too.
+            let above = if path == "/" { 1 } else { self.root_len };
+            path.drain(..above);
+            return Ok(Some((path, copy)));
+        }
+        Ok(None)
+    }
+
+    fn copy(&mut self, path: &str, znode: Znode) -> NodeCopy {
+        let Znode { stat, acl, lifetime, data, children, lowest_number } = znode;
+        let counter = counter_of(&stat);
+        if self.counters == Counters::Sequential && counter > 0 && children == 0 && path != "/" {
+            self.skipped.emptied.record(path);
+        }
+
+        self.skipped.lacks_types |= lifetime.is_none();
+        let lifetime = lifetime.filter(|it| *it != Lifetime::Persistent);
+        if lifetime.is_some() {
+            self.skipped.temporary.record(path);
+        }
+
+        NodeCopy {
+            data: data.map(Vec::into_boxed_slice),
+            acl,
+            lifetime: lifetime.map(Box::new),
+            revision: Revision::of(&stat),
+            counter: self.counters.select(counter, lowest_number),
+        }
     }
 
     /// Returns what was left out.
@@ -171,6 +149,26 @@ impl SubtreeReader {
     pub fn finish(self) -> Skipped {
         self.skipped
     }
+}
+
+/// Reads a persistent znode without its children. Also returns the size of its data.
+pub async fn read_parent(
+    client: &Client,
+    path: &str,
+    counters: Counters,
+) -> CommandResult<(NodeCopy, usize)> {
+    let descent = if counters == Counters::Sequential { Descent::List } else { Descent::Skip };
+    let rules = Rules {
+        descend: Box::new(move |_, _| descent),
+        shows_progress: false,
+        ..Rules::new(Detail::PersistentData)
+    };
+
+    let mut reader = SubtreeReader::open_with(client, path, counters, rules).await?;
+    let (_, copy) = reader.next_or_unreadable().await?.ok_or(ReadError::NoNode).for_path(path)?;
+    let copy = copy.ok_or(ReadError::NoAuth).for_path(path)?;
+    let data_bytes = copy.data.as_ref().map_or(0, |data| data.len());
+    Ok((copy, data_bytes))
 }
 
 /// Reads all that a [`SubtreeReader`] returns into memory.
@@ -189,16 +187,4 @@ pub async fn read_subtree(
         CommandError::new(format!("the server has listed {} twice in {root}", duplicate.path))
     })?;
     Ok((znodes, reader.finish()))
-}
-
-/// Returns a notice if the ensemble can have TTL znodes. No reply tells them from persistent ones,
-/// so a copy can neither keep a TTL nor name the znodes that lose one (C-146).
-pub async fn ttl_notice(client: &Client) -> Option<&'static str> {
-    // An empty ACL is always rejected, but only after a TTL that the server does not support.
-    let probe = client.create("/", b"").acl(&[]).ttl(Duration::from_secs(1)).await;
-    let has_no_ttls = probe.is_err_and(|error| error.code() == Some(ErrorCode::Unimplemented));
-    (!has_no_ttls).then_some(
-        "a copy cannot keep a TTL, because servers do not reveal it; \
-         TTL and container znodes, if there are any, become persistent",
-    )
 }

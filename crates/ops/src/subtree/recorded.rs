@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use inspect::history::Znode;
 use tree::Owner;
 
-use super::counters::Counters;
+use super::counters::{Counters, lowest_number};
 use super::{NodeCopy, Znodes};
 
 /// Copies the znodes at and below `root`, except ephemerals and, below `/`, the ensemble's own.
@@ -27,9 +27,9 @@ pub fn copy_recorded(root: &str, znodes: BTreeMap<String, Znode>, counters: Coun
     let copy = |(path, Znode { data, acl, stat }): (String, Znode)| {
         let path = below(&path);
         let children = children.remove(&path).unwrap_or_default();
-        let counter = counters.select(stat.cversion.cast_unsigned(), &children);
+        let counter = counters.select(stat.cversion.cast_unsigned(), lowest_number(&children));
         let data = data.map(Vec::into_boxed_slice);
-        (path, NodeCopy { data, acl: Some(acl.to_vec().into()), version: stat.version, counter })
+        (path, NodeCopy { data, acl: Some(acl.to_vec().into()), counter, ..NodeCopy::default() })
     };
     znodes.into_iter().filter(is_copied).map(copy).collect::<BTreeMap<_, _>>().into()
 }

@@ -1,256 +1,226 @@
-//! Subtree traversal and bulk operations, with pipelined requests.
+//! Reads a subtree in the order of its paths, without holding it.
+//!
+//! # Invariants
+//! - A znode comes after its parent. Only paths that start with a directory's come between it and
+//!   its descendants. Names from a member's files keep that rule, but are not sorted.
+//! - The data of a znode was read under the ACL that comes with it.
+//! - Memory holds the names in the directories that are being read, and a few batches.
 
-use std::collections::{BTreeSet, HashMap};
-use std::future::Future;
+use std::sync::Arc;
 
 use command::{CommandError, CommandResult};
-use futures_util::stream::{FuturesOrdered, StreamExt};
-use rookeeper_client::{Client, ErrorCode, ReadError};
+use rookeeper_client::{Acl, Client, Lifetime, ReadError, Stat};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
+use super::member::Member;
+use super::sample::PathSample;
+use super::walker::{BATCH_ZNODES, Walker};
 use crate::Progress;
-use crate::error::{PathContext, is_connection_error};
-use crate::space::Unreadable;
+use crate::error::{PathContext, check_path};
 
-/// The maximum number of requests in flight.
-pub(super) const IN_FLIGHT_MAX: usize = 64;
-
-/// The number of znodes that pass between a command and its task at once.
-///
-/// Bulk requests are made in a task, which runs on the thread of the client's I/O. The command may
-/// run on another, and waking a thread costs more than a request does.
-pub(super) const TASK_ITEMS: usize = 1024;
-
-/// The number of deletes in one multi, unless the user chooses another.
-pub const DELETE_BATCH: usize = 1000;
-
-/// A multi stays below this size, well within the 1 MiB that servers accept by default.
-pub(crate) const MULTI_BYTES_MAX: usize = 512 << 10;
-
-/// The bytes that a write takes in a multi besides its path, with room for a chroot.
-pub(crate) const WRITE_OVERHEAD_BYTES: usize = 128;
-
-/// Returns how many of the first `paths` fit in a multi of writes without data; at least one.
-pub(crate) fn batch_length<'p>(paths: impl Iterator<Item = &'p str>) -> usize {
-    let mut bytes = 0;
-    let fitting = paths.take_while(|path| {
-        bytes += path.len() + WRITE_OVERHEAD_BYTES;
-        bytes <= MULTI_BYTES_MAX
-    });
-    fitting.count().max(1)
+/// What a walk reads of each znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Detail {
+    /// The stat.
+    Stat,
+    /// Also the ACL and the type.
+    Metadata,
+    /// Also the data, except that of an ephemeral znode.
+    PersistentData,
+    /// Also the data of ephemeral znodes.
+    AllData,
 }
 
-/// Runs `request` on each item, up to `IN_FLIGHT_MAX` at a time. Returns the results in input
-/// order. After a result in which `error_of` finds a connection error, it starts no more requests.
-pub async fn for_each<I, T, F>(
-    progress: &mut Progress,
-    all: Vec<I>,
-    error_of: fn(&T) -> Option<&CommandError>,
-    mut request: impl FnMut(I) -> F,
-) -> Vec<T>
-where
-    T: Send + 'static,
-    F: Future<Output = T> + Send + 'static,
-{
-    let mut results = Vec::with_capacity(all.len());
-    let mut rest = all.into_iter();
+/// What a walk does with the children of a directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Descent {
+    /// It leaves them out.
+    Skip,
+    /// It returns each as [`Found::Name`], without a request.
+    List,
+    /// It reads them.
+    Read,
+}
 
-    // Dropping the set cancels the task, so an interrupted command sends nothing more.
-    let mut task = JoinSet::new();
-    while !rest.as_slice().is_empty() {
-        let requests = rest.by_ref().take(TASK_ITEMS).map(&mut request).collect();
-        task.spawn(run_pipelined(requests, error_of));
-        let joined = task.join_next().await.and_then(Result::ok);
-        let (batch, is_disconnected) = joined.expect("the task neither panics nor is canceled");
+/// Gets the path and the stat of a directory.
+type Descend = Box<dyn Fn(&str, &Stat) -> Descent + Send + Sync>;
 
-        progress.advance(batch.len(), 0);
-        results.extend(batch);
-        if is_disconnected {
-            break;
+/// How a walk reads.
+pub struct Rules {
+    /// What it reads.
+    pub detail: Detail,
+    /// Decides on each directory.
+    pub descend: Descend,
+    /// True to leave out `/zookeeper`, unless the walk starts there.
+    pub skips_reserved: bool,
+    /// Set if the walk runs on the machine of its server, whose files then have the long lists.
+    pub member: Option<Member>,
+    /// The most ACLs or child lists in flight. No stat tells their size, so a caller that must
+    /// withstand any tree in little memory lowers this.
+    pub unsized_replies_max: usize,
+    /// True to draw a progress bar.
+    pub shows_progress: bool,
+}
+
+impl Rules {
+    /// The rules for a whole subtree.
+    #[must_use]
+    pub fn new(detail: Detail) -> Rules {
+        Rules {
+            detail,
+            descend: Box::new(|_, _| Descent::Read),
+            skips_reserved: false,
+            member: None,
+            unsized_replies_max: BATCH_ZNODES,
+            shows_progress: true,
         }
     }
-    results
 }
 
-/// Runs one batch of [`for_each`]. Also returns whether a request had a connection error.
-async fn run_pipelined<T>(
-    requests: Vec<impl Future<Output = T>>,
-    error_of: fn(&T) -> Option<&CommandError>,
-) -> (Vec<T>, bool) {
-    let mut results = Vec::with_capacity(requests.len());
-    let mut rest = requests.into_iter();
-    let mut in_flight: FuturesOrdered<_> = rest.by_ref().take(IN_FLIGHT_MAX).collect();
+/// A znode, as far as the [`Detail`] of its walk goes.
+#[derive(Debug, Default)]
+pub struct Znode {
+    /// Its stat at the last read, so its counter covers the listed children.
+    pub stat: Stat,
+    /// Its ACL.
+    pub acl: Option<Arc<Vec<Acl<'static>>>>,
+    /// Its type, if the server has told that.
+    pub lifetime: Option<Lifetime>,
+    /// Its data, unless that is null.
+    pub data: Option<Vec<u8>>,
+    /// The number of its children that the walk has found.
+    pub children: usize,
+    /// In a walk with data, the lowest sequence number among the names of those children.
+    pub(super) lowest_number: Option<u32>,
+}
 
-    let mut is_disconnected = false;
-    while let Some(result) = in_flight.next().await {
-        is_disconnected |= error_of(&result).is_some_and(|it| is_connection_error(it.code));
-        results.push(result);
-        if !is_disconnected {
-            in_flight.extend(rest.next());
+/// What a walk finds at a path.
+#[derive(Debug)]
+pub enum Found {
+    /// A znode.
+    Znode(Znode),
+    /// A child of a directory that is only listed.
+    Name,
+    /// A znode that this session may not read. Nothing is known about its descendants.
+    Unreadable,
+}
+
+/// One result of a walk. A znode that is deleted before it is read has none.
+#[derive(Debug)]
+pub struct Entry {
+    /// The path.
+    pub path: String,
+    /// What is there.
+    pub found: Found,
+}
+
+/// Why a walk has stopped.
+#[derive(Debug)]
+pub enum WalkError {
+    /// The children of this znode could not be listed.
+    List(String, ReadError),
+    /// Any other cause.
+    Failed(CommandError),
+}
+
+impl From<CommandError> for WalkError {
+    fn from(error: CommandError) -> WalkError {
+        WalkError::Failed(error)
+    }
+}
+
+impl From<WalkError> for CommandError {
+    fn from(error: WalkError) -> CommandError {
+        match error {
+            WalkError::List(path, error) => crate::error::read_error(&error, &path),
+            WalkError::Failed(error) => error,
         }
     }
-    (results, is_disconnected)
 }
 
-/// The `error_of` of [`for_each`] for a request that returns a plain result.
-pub fn error_of<T>(result: &CommandResult<T>) -> Option<&CommandError> {
-    result.as_ref().err()
+/// The entries that pass from the walker to its walk at once. None at all end the walk.
+pub(super) type Batch = Result<Vec<Entry>, WalkError>;
+
+/// The znodes of some subtrees. Dropping it cancels the requests.
+pub struct Walk {
+    _walker: JoinSet<()>,
+    /// `None` after the last batch.
+    batches: Option<mpsc::Receiver<Batch>>,
+    entries: std::vec::IntoIter<Entry>,
+    progress: Progress,
+    /// The number of entries so far.
+    pub read: u64,
+    /// The number of znodes that are known so far, whether read or not.
+    pub known: u64,
+    /// The entries so far that are [`Found::Unreadable`].
+    pub unreadable: PathSample,
 }
 
-/// The child lists of the znodes in a subtree.
-pub struct Subtree {
-    root: String,
-    children: HashMap<String, Result<Vec<String>, ReadError>>,
-}
-
-impl Subtree {
-    /// Lists the whole subtree. A znode that is deleted meanwhile appears to have no children.
-    ///
-    /// # Errors
-    /// Returns an error if the root does not exist or cannot be checked.
-    pub async fn load(client: &Client, root: &str) -> CommandResult<Subtree> {
-        Subtree::load_to_depth(client, root, usize::MAX).await
+impl Walk {
+    /// Starts a walk of one subtree. Fails if its root does not exist.
+    pub async fn open(client: &Client, root: &str, rules: Rules) -> CommandResult<Walk> {
+        let stat = client.exists(check_path(root)?).await.for_path(root)?;
+        stat.ok_or(ReadError::NoNode).for_path(root)?;
+        Ok(Walk::start(client, &[root], rules))
     }
 
-    /// Lists `depth` levels below the root. The znodes of the last level appear to have no
-    /// children.
-    ///
-    /// # Errors
-    /// Returns an error if the root does not exist or cannot be checked.
-    pub async fn load_to_depth(
-        client: &Client,
-        root: &str,
-        depth: usize,
-    ) -> CommandResult<Subtree> {
-        check_exists(client, root).await?;
+    /// Starts a walk of subtrees that do not overlap, and need not exist.
+    #[must_use]
+    pub fn start(client: &Client, roots: &[&str], rules: Rules) -> Walk {
+        let progress = match rules.shows_progress {
+            true => Progress::new("reading", roots.len()),
+            false => Progress::hidden(),
+        };
 
-        let mut progress = Progress::new("listing", 1);
-        let mut children = HashMap::new();
-        let mut in_flight = JoinSet::new();
-        let mut waiting = if depth > 0 { vec![(root.to_owned(), 1)] } else { Vec::new() };
-        let mut connection_error: Option<ReadError> = None;
-        loop {
-            if let Some(error) = &connection_error {
-                for (path, _) in waiting.drain(..) {
-                    children.insert(path, Err(error.clone()));
-                }
-            }
-
-            let next = waiting.len().saturating_sub(IN_FLIGHT_MAX - in_flight.len());
-            for (path, level) in waiting.split_off(next) {
-                let client = client.clone();
-                in_flight.spawn(async move {
-                    let children = children_of(&client, &path).await;
-                    (path, level, children)
-                });
-            }
-
-            let Some(result) = in_flight.join_next().await else { break };
-            let Ok((path, level, found)) = result else { continue };
-            if let (Ok(found), true) = (&found, level < depth) {
-                waiting.extend(found.iter().map(|child| (child.clone(), level + 1)));
-                progress.advance(0, found.len());
-            }
-            if found.as_ref().is_err_and(|error| is_connection_error(error.code())) {
-                connection_error = found.clone().err();
-            }
-            if !found.as_ref().is_ok_and(Vec::is_empty) {
-                children.insert(path, found);
-            }
-            progress.advance(1, 0);
-        }
-
-        Ok(Subtree { root: root.to_owned(), children })
-    }
-
-    /// Makes the znodes that this session may not list appear childless, and returns them.
-    pub fn skip_unreadable(&mut self) -> Unreadable {
-        let denied = self.children.extract_if(|_, list| matches!(list, Err(ReadError::NoAuth)));
-        let paths: BTreeSet<String> = denied.map(|(path, _)| path).collect();
-
-        let mut unreadable = Unreadable::default();
-        paths.iter().for_each(|path| unreadable.record(path));
-        unreadable
-    }
-
-    /// Returns the sorted paths of a znode's children.
-    ///
-    /// # Errors
-    /// Returns the error that occurred when the znode was listed.
-    pub fn children(&self, path: &str) -> CommandResult<&[String]> {
-        match self.children.get(path) {
-            Some(Ok(children)) => Ok(children),
-            Some(Err(error)) => Err(error.clone()).for_path(path),
-            None => Ok(&[]),
+        // The task runs on the thread of the client's I/O, beside the work on its results.
+        let (sender, batches) = mpsc::channel(1);
+        let mut task = JoinSet::new();
+        task.spawn(Walker::new(client.clone(), roots, rules).run(sender));
+        Walk {
+            _walker: task,
+            batches: Some(batches),
+            entries: Vec::new().into_iter(),
+            progress,
+            read: 0,
+            known: roots.len() as u64,
+            unreadable: PathSample::default(),
         }
     }
 
-    /// Visits the root, then all its children, and then the descendants of each child in the same
-    /// way.
-    ///
-    /// # Errors
-    /// Stops with an error at the first znode that could not be listed.
-    pub fn visit(&self, mut visit: impl FnMut(&str)) -> CommandResult {
-        visit(&self.root);
-        let mut next = vec![self.root.as_str()];
-        while let Some(parent) = next.pop() {
-            let children = self.children(parent)?;
-            children.iter().for_each(|child| visit(child));
-            next.extend(children.iter().rev().map(String::as_str));
+    /// Returns the next entry, or `None` at the end.
+    pub async fn next(&mut self) -> Result<Option<Entry>, WalkError> {
+        if self.entries.as_slice().is_empty() {
+            self.receive_batch().await?;
         }
+        let Some(entry) = self.entries.next() else { return Ok(None) };
+
+        self.read += 1;
+        if matches!(entry.found, Found::Unreadable) {
+            self.unreadable.record(&entry.path);
+        }
+        Ok(Some(entry))
+    }
+
+    async fn receive_batch(&mut self) -> Result<(), WalkError> {
+        let Some(batches) = &mut self.batches else { return Ok(()) };
+
+        // A walk that is cut short must not look like a complete subtree.
+        let batch = batches.recv().await;
+        let entries =
+            batch.ok_or_else(|| CommandError::new("reading the subtree was canceled"))??;
+        if entries.is_empty() {
+            self.batches = None;
+        }
+
+        let children_of = |entry: &Entry| match &entry.found {
+            Found::Znode(znode) => znode.children,
+            Found::Name | Found::Unreadable => 0,
+        };
+        let found = entries.iter().map(children_of).sum();
+        self.known += found as u64;
+        self.progress.advance(entries.len(), found);
+        self.entries = entries.into_iter();
         Ok(())
-    }
-
-    /// Returns all paths, parents before their children.
-    ///
-    /// # Errors
-    /// Returns an error if a znode could not be listed.
-    pub fn paths(&self) -> CommandResult<Vec<String>> {
-        let mut paths = Vec::with_capacity(self.children.len());
-        self.visit(|path| paths.push(path.to_owned()))?;
-        Ok(paths)
-    }
-}
-
-pub(crate) async fn check_exists(client: &Client, root: &str) -> CommandResult {
-    if client.exists(root).await.for_path(root)?.is_none() {
-        let error = CommandError::new(format!("Node does not exist: {root}"));
-        return Err(CommandError { code: Some(ErrorCode::NoNode), ..error });
-    }
-    Ok(())
-}
-
-/// The names of a znode's children; none if it is deleted.
-pub(crate) async fn child_names(client: &Client, path: &str) -> Result<Vec<String>, ReadError> {
-    match client.children(path).await {
-        Err(ReadError::NoNode) => Ok(Vec::new()),
-        children => Ok(children?.names),
-    }
-}
-
-async fn children_of(client: &Client, path: &str) -> Result<Vec<String>, ReadError> {
-    let mut names = child_names(client, path).await?;
-    names.sort();
-    let parent = path.trim_end_matches('/');
-    Ok(names.into_iter().map(|name| [parent, "/", &name].concat()).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use rookeeper_client::ErrorCode;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn only_a_connection_error_stops_the_requests() {
-        let count = 2 * TASK_ITEMS + 1;
-        for (code, sent) in [(ErrorCode::ConnectionLoss, IN_FLIGHT_MAX), (ErrorCode::NoAuth, count)]
-        {
-            let fail =
-                |_| async move { CommandError { code: Some(code), ..CommandError::new("") } };
-            let mut progress = Progress::new("testing", count);
-            let results = for_each(&mut progress, vec![0; count], |it| Some(it), fail).await;
-            assert_eq!(results.len(), sent);
-        }
     }
 }

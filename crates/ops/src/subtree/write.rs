@@ -1,4 +1,4 @@
-//! Writes a subtree, level by level, with concurrent requests within a level.
+//! Writes a subtree, level by level. New znodes go in multis, and others in single requests.
 //!
 //! # Invariants
 //! - No data is open to a client that its own ACL refuses. A znode has its counter before it has
@@ -9,22 +9,34 @@
 //!   repetition with `overwrite` can complete a copy that stopped at any point.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use command::{CommandError, CommandResult};
 use inspect::acl;
-use rookeeper_client::{Acl, Client, Create, Delete, ErrorCode, MultiError, Perms, Set, SetError};
+use rookeeper_client::{
+    Acl, Client, Create, Delete, ErrorCode, Lifetime, MultiError, Perms, Set, SetAclError, SetError,
+};
 use tokio::sync::OnceCell;
+use tree::Owner;
 
-use super::counters;
-use super::plan::{Plan, Step, WriteOptions, inspect};
-use super::read::read_znode;
-use super::walk::{TASK_ITEMS, error_of, for_each};
+use super::batch::{
+    Capacity, Kind, MULTI_BYTES_MAX, MULTIS_IN_FLIGHT, Write, create_with_ancestors, send_all,
+};
+use super::counters::{self, Counters, Raise};
+use super::plan::{Overwrite, Plan, Step, WriteOptions};
+use super::read::read_parent;
+use super::target::{changed_after_preview, inspect};
 use super::znode::{NodeCopy, SharedAcl};
 use super::znodes::Znodes;
 use crate::Progress;
 use crate::error::{PathContext, is_connection_error};
 use crate::interim_acl::{self, OwnIdentity};
+use crate::paths::parent_of;
+use crate::pipeline::{error_of, for_each};
+
+/// The steps that are prepared at a time. No multi is in flight between two such batches.
+const STEPS_MAX: usize = 8192;
 
 /// How often a znode is written that other clients keep creating and deleting.
 const ATTEMPTS: usize = 5;
@@ -37,8 +49,8 @@ pub struct WriteSummary {
     pub root_differs: bool,
 }
 
-/// Writes the znodes at `target`, and leaves only their paths and versions in `znodes`. An error
-/// names each znode that keeps an interim ACL.
+/// Writes the znodes at `target`, and takes their data and ACLs out of `znodes`. An error says how
+/// much was written, and names each znode that keeps an interim ACL.
 pub async fn write_subtree(
     client: &Client,
     target: &str,
@@ -46,15 +58,20 @@ pub async fn write_subtree(
     options: WriteOptions<'_>,
 ) -> CommandResult<WriteSummary> {
     let count = znodes.len();
-    let kept_root = znodes.position("").filter(|_| target == "/" && !options.overwrite);
+    let kept_root = znodes.position("").filter(|_| target == "/" && !options.overwrites());
     let kept_root = kept_root.map(|index| znodes.node_mut(index));
     let root = kept_root.map(|root| NodeCopy { acl: root.acl.take(), ..root.clone() });
     let mut plan = Plan::new(client, target, znodes, options).await?;
 
     let mut writer = Writer {
         client,
-        trace: options.trace,
-        overwrite: options.overwrite,
+        target,
+        options,
+        capacity: Capacity::for_copy(client),
+        written: 0,
+        in_doubt: 0,
+        reapable: HashMap::new(),
+        raises: Vec::new(),
         progress: Progress::new("writing", count),
         own: OnceCell::new(),
         permitted: HashMap::new(),
@@ -63,7 +80,7 @@ pub async fn write_subtree(
     for level in plan.levels() {
         let steps = level.into_iter().flatten().map(|index| plan.take_step(index));
         if let Err(error) = writer.write_level(steps).await {
-            return Err(writer.describe_remains(error));
+            return Err(writer.describe_remains(error, count));
         }
     }
 
@@ -92,8 +109,17 @@ struct Failed {
 
 struct Writer<'a> {
     client: &'a Client,
-    trace: &'a dyn Fn(&str),
-    overwrite: bool,
+    target: &'a str,
+    options: WriteOptions<'a>,
+    capacity: Capacity,
+    /// The number of znodes that have their data, and of those whose write got no reply.
+    written: usize,
+    in_doubt: usize,
+    /// The new container and TTL znodes that need more than their create. The server may delete one
+    /// before it has its first child, so each has the writes that make it again.
+    reapable: HashMap<String, Option<(Write, Option<Raise>)>>,
+    /// The counters to raise at the end of the level.
+    raises: Vec<Raise>,
     progress: Progress,
     own: OnceCell<OwnIdentity>,
     /// Whether an ACL grants this client a set of permissions.
@@ -106,23 +132,77 @@ impl Writer<'_> {
     async fn write_level(&mut self, level: impl Iterator<Item = Step>) -> CommandResult {
         // The children of these znodes are in this level.
         let mut complete: BTreeSet<String> = self.interim.keys().cloned().collect();
-        let mut raises = Vec::new();
+        let may_repeat = matches!(self.options.overwrite, Overwrite::Yes);
 
         let mut level = level.peekable();
         while level.peek().is_some() {
-            let mut batch: Vec<Step> = level.by_ref().take(TASK_ITEMS).collect();
-            raises.extend(batch.iter().filter_map(|it| it.raise.clone()));
+            let mut batch: Vec<Step> = level.by_ref().take(STEPS_MAX).collect();
+            self.raises.extend(batch.iter().filter_map(|it| it.raise.clone()));
 
             for attempt in 1..=ATTEMPTS {
                 self.choose_interim_acls(&mut batch, &mut complete).await?;
-                batch = self.write_znodes(batch, self.overwrite && attempt < ATTEMPTS).await?;
+                self.record_reapable(&batch);
+                let singles = self.create_in_multis(batch).await?;
+                batch = self.write_singly(singles, may_repeat && attempt < ATTEMPTS).await?;
             }
         }
 
         // A repeated step may have chosen its ACL differently.
         complete.retain(|path| self.interim.contains_key(path));
-        counters::raise(self.client, raises).await?;
+        let raises = std::mem::take(&mut self.raises);
+        counters::raise(self.client, raises, |path| self.reapable.contains_key(path)).await?;
         self.set_final_acls(Vec::from_iter(complete)).await
+    }
+
+    fn record_reapable(&mut self, steps: &[Step]) {
+        for step in steps.iter().filter(|it| it.node.lifetime.is_some() && it.needed_perms() != 0) {
+            let writes =
+                (step.new_children > 0).then(|| (to_create(step, &mut None), step.raise.clone()));
+            self.reapable.insert(step.path.clone(), writes);
+        }
+    }
+
+    /// Creates the new znodes. Returns the other steps, and those that the server has refused.
+    async fn create_in_multis(&mut self, steps: Vec<Step>) -> CommandResult<Vec<Step>> {
+        let fits =
+            |step: &Step| step.node.data.as_deref().map_or(0, <[u8]>::len) < self.capacity.bytes;
+        let (mut new, mut singles): (Vec<_>, Vec<_>) =
+            steps.into_iter().partition(|step| step.existing.is_none() && fits(step));
+
+        let mut last_acl = None;
+        let creates = new.iter().map(|step| to_create(step, &mut last_acl));
+        let batches = self.capacity.group(creates, usize::MAX);
+
+        let mut refused = BTreeSet::new();
+        let mut error = None;
+        send_all(
+            self.client,
+            batches,
+            MULTIS_IN_FLIGHT,
+            |_| false,
+            |count, failures| {
+                self.count_written(count - failures.len());
+                let Some(first) = failures.first() else { return ControlFlow::Continue(()) };
+                if !is_connection_error(first.error.code) {
+                    refused.extend(failures.iter().map(|it| Arc::clone(&it.write.path)));
+                    return ControlFlow::Continue(());
+                }
+
+                self.in_doubt += count;
+                error.get_or_insert_with(|| first.error.clone());
+                ControlFlow::Break(())
+            },
+        )
+        .await;
+
+        error.map_or(Ok(()), Err)?;
+        singles.extend(new.extract_if(.., |step| refused.contains(&*step.path)));
+        Ok(singles)
+    }
+
+    fn count_written(&mut self, count: usize) {
+        self.written += count;
+        self.progress.advance(count, 0);
     }
 
     /// Adds to `complete` the znodes that need their interim ACL only during this level.
@@ -156,7 +236,7 @@ impl Writer<'_> {
             return Ok(false);
         }
 
-        (self.trace)(&interim_acl::notice(&step.path));
+        (self.options.trace)(&interim_acl::notice(&step.path));
         self.interim.insert(step.path.clone(), std::mem::replace(acl, interim));
         if let Some(existing) = &mut step.existing {
             existing.acl_differs = true;
@@ -166,7 +246,7 @@ impl Writer<'_> {
 
     /// With `may_repeat`, returns new steps for the znodes that another client has created or
     /// deleted since they were inspected.
-    async fn write_znodes(
+    async fn write_singly(
         &mut self,
         steps: Vec<Step>,
         may_repeat: bool,
@@ -182,24 +262,36 @@ impl Writer<'_> {
             }
         };
         let outcomes = for_each(
-            &mut self.progress,
+            &mut Progress::hidden(),
             steps,
             |it: &Option<Box<Failed>>| Some(&it.as_ref()?.error),
             write,
         )
         .await;
 
+        self.count_written(outcomes.iter().filter(|it| it.is_none()).count());
+
         let mut outdated = Vec::new();
         let mut first_error = None;
         for failed in outcomes.into_iter().flatten() {
-            let Failed { mut step, error, is_rejected } = *failed;
+            let Failed { mut step, mut error, is_rejected } = *failed;
+            if self.has_lost_parent(&step, &error) {
+                match self.create_with_parent(&step).await {
+                    Ok(()) => continue,
+                    Err(cause) => error = cause,
+                }
+            }
+
             let is_outdated = matches!(error.code, Some(ErrorCode::NodeExists | ErrorCode::NoNode));
             if is_rejected || is_outdated {
                 step.node.acl = self.interim.remove(&step.path).or(step.node.acl);
             }
+            self.in_doubt += usize::from(is_connection_error(error.code));
 
             if is_outdated && may_repeat {
                 outdated.push((step, error));
+            } else if error.code == Some(ErrorCode::BadVersion) {
+                first_error.get_or_insert_with(|| changed_after_preview(&step.path));
             } else {
                 first_error.get_or_insert(error);
             }
@@ -208,8 +300,12 @@ impl Writer<'_> {
 
         let mut repeated = Vec::new();
         for (mut step, error) in outdated {
-            match inspect(self.client, &step.path, &step.node, true).await {
-                Ok(existing) if existing.as_ref().is_none_or(|it| !it.is_unreadable) => {
+            let wanted = [(step.path.clone(), &step.node)];
+            match inspect(self.client, self.target, &wanted, self.options)
+                .await
+                .map(|mut it| it.pop())
+            {
+                Ok(Some(existing)) if existing.as_ref().is_none_or(|it| !it.is_unreadable) => {
                     step.existing = existing;
                 }
                 // The other client's znode is ephemeral or unreadable, and so stays.
@@ -220,18 +316,55 @@ impl Writer<'_> {
         Ok(repeated)
     }
 
+    fn has_lost_parent(&self, step: &Step, error: &CommandError) -> bool {
+        error.code == Some(ErrorCode::NoNode)
+            && parent_of(&step.path).is_some_and(|parent| self.reapable.contains_key(parent))
+    }
+
+    /// Creates a znode whose parent the server has reaped, and that parent again.
+    async fn create_with_parent(&mut self, step: &Step) -> CommandResult {
+        let writes_of = |path: &str| self.reapable.get(path)?.as_ref();
+        let raises = &mut self.raises;
+
+        // The counter is raised after the children this time, or the parent could vanish again.
+        let on_created = |write: &Write| {
+            if let Some((_, Some(raise))) =
+                writes_of(&write.path).filter(|_| *write.path != step.path)
+            {
+                raises.push(Raise {
+                    from: Some(raise.new_children),
+                    new_children: 0,
+                    ..raise.clone()
+                });
+            }
+        };
+        let create = to_create(step, &mut None);
+        let find = |path: &str| writes_of(path).map(|(create, _)| create);
+        let capacity = Capacity::new(self.client, MULTI_BYTES_MAX);
+        create_with_ancestors(self.client, capacity, &create, find, on_created).await?;
+
+        self.count_written(1);
+        Ok(())
+    }
+
     async fn set_final_acls(&mut self, paths: Vec<String>) -> CommandResult {
         let mut progress = Progress::new("setting ACLs", paths.len());
         let set = |path: String| {
             let client = self.client.clone();
             let acl = self.interim[&path].clone();
-            async move { client.set_acl(&path, &acl).await.for_path(&path).map(|_| path) }
+            let may_vanish = self.reapable.contains_key(&path);
+            async move {
+                match client.set_acl(&path, &acl).await {
+                    Err(SetAclError::NoNode) if may_vanish => Ok(path),
+                    set => set.for_path(&path).map(|_| path),
+                }
+            }
         };
         let outcomes = for_each(&mut progress, paths, error_of, set).await;
 
         for path in outcomes.iter().flatten() {
             self.interim.remove(path);
-            (self.trace)(&format!("{path} has its final ACL"));
+            (self.options.trace)(&format!("{path} has its final ACL"));
         }
         outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))
     }
@@ -259,12 +392,46 @@ impl Writer<'_> {
         Ok(!is_permitted)
     }
 
-    fn describe_remains(&self, error: CommandError) -> CommandError {
+    fn describe_remains(&self, error: CommandError, count: usize) -> CommandError {
         let error = self.interim.iter().fold(error, |error, (path, acl)| {
             let acl: Vec<String> = acl.iter().map(acl::text).collect();
             error.with_line(&format!("{path} may keep an interim ACL instead of {}", acl.join(",")))
         });
-        error.with_line("the copy is incomplete; remove the cause and repeat it with -f")
+
+        let Writer { written, options, .. } = self;
+        let doubt = match self.in_doubt {
+            0 if *written == 0 && self.interim.is_empty() => {
+                return error.with_line("nothing was written");
+            }
+            0 => String::new(),
+            more => format!(", and {more} more may be"),
+        };
+        error.with_line(&format!(
+            "the copy is incomplete: {written} of {count} znodes were written{doubt}; remove the \
+             cause and repeat it with {}",
+            options.overwrite_option
+        ))
+    }
+}
+
+/// The ACL of the last create, as its znode has it and as a write has it.
+type LastAcl = Option<(Option<SharedAcl>, Arc<[Acl<'static>]>)>;
+
+fn to_create(Step { path, node, .. }: &Step, last_acl: &mut LastAcl) -> Write {
+    last_acl.take_if(|(last, _)| *last != node.acl);
+    let (_, acl) = last_acl.get_or_insert_with(|| {
+        let entries = node.acl.as_deref().cloned().unwrap_or_else(|| vec![Acl::world(Perms::ALL)]);
+        (node.acl.clone(), entries.into())
+    });
+
+    let owner = match node.lifetime() {
+        Lifetime::Container => Owner::Container,
+        Lifetime::Ttl(ttl) => Owner::Ttl(i64::try_from(ttl.as_millis()).unwrap_or(i64::MAX)),
+        Lifetime::Persistent | Lifetime::Ephemeral => Owner::Persistent,
+    };
+    Write {
+        path: path.as_str().into(),
+        kind: Kind::Create { data: node.data.clone(), acl: Arc::clone(acl), owner },
     }
 }
 
@@ -318,7 +485,9 @@ async fn write_with_acl(client: &Client, step: &Step) -> CommandResult {
     let Step { path, node, .. } = step;
     if let Some(existing) = &step.existing {
         return match node.acl.as_deref().filter(|_| existing.acl_differs) {
-            Some(acl) => client.set_acl(path, acl).await.for_path(path).map(drop),
+            Some(acl) => {
+                client.set_acl(path, acl).version(existing.aversion).await.for_path(path).map(drop)
+            }
             None => Ok(()),
         };
     }
@@ -330,18 +499,28 @@ async fn write_with_acl(client: &Client, step: &Step) -> CommandResult {
     if node.data.is_none() {
         create = create.without_data();
     }
+    let create = match node.lifetime() {
+        Lifetime::Container => create.container(),
+        Lifetime::Ttl(ttl) => create.ttl(ttl),
+        Lifetime::Persistent | Lifetime::Ephemeral => create,
+    };
     create.await.for_path(path).map(drop)
 }
 
 async fn write_data(client: &Client, step: &Step) -> CommandResult {
-    match step.existing.as_ref().is_some_and(|existing| existing.data_differs) {
-        true => set_data(client, &step.path, &step.node).await.for_path(&step.path),
-        false => Ok(()),
+    match step.existing.as_ref().filter(|existing| existing.data_differs) {
+        Some(it) => set_data(client, &step.path, &step.node, it.version).await.for_path(&step.path),
+        None => Ok(()),
     }
 }
 
-async fn set_data(client: &Client, path: &str, node: &NodeCopy) -> Result<(), SetError> {
-    let set = client.set(path, node.data.as_deref().unwrap_or_default());
+async fn set_data(
+    client: &Client,
+    path: &str,
+    node: &NodeCopy,
+    version: i32,
+) -> Result<(), SetError> {
+    let set = client.set(path, node.data.as_deref().unwrap_or_default()).version(version);
     let set = if node.data.is_none() { set.without_data() } else { set };
     set.await.map(drop)
 }
@@ -349,11 +528,10 @@ async fn set_data(client: &Client, path: &str, node: &NodeCopy) -> Result<(), Se
 /// Writes to `/`, which always exists, without overwriting anything: the data is set only if `/`
 /// has none and has the same ACL. Returns whether `/` now equals `node`.
 async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
-    let root = match read_znode(client, "/").await {
-        Err(error) if error.code == Some(ErrorCode::NoAuth) => None,
-        read => read?,
+    let root = match read_parent(client, "/", Counters::None).await {
+        Err(error) if error.code == Some(ErrorCode::NoAuth) => return Ok(false),
+        read => read?.0,
     };
-    let Some((root, _)) = root else { return Ok(false) };
 
     if node.acl.is_some() && node.acl != root.acl {
         return Ok(false);
@@ -365,8 +543,8 @@ async fn fill_root(client: &Client, node: &NodeCopy) -> CommandResult<bool> {
         return Ok(false);
     }
 
-    match set_data(client, "/", node).await {
-        Err(SetError::NoAuth) => Ok(false),
+    match set_data(client, "/", node, root.revision.version).await {
+        Err(SetError::NoAuth | SetError::BadVersion) => Ok(false),
         set => set.for_path("/").map(|()| true),
     }
 }

@@ -1,4 +1,4 @@
-//! The copy of a subtree in memory. A znode costs its path, its data and 48 bytes.
+//! The copy of a subtree in memory. A znode costs its path, its data and 56 bytes.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -78,10 +78,19 @@ impl Znodes {
         &mut self.entries[index].node
     }
 
-    /// Moves the data and the ACL of a znode out. Its path and its version stay.
+    /// Moves the data and the ACL of a znode out. All else stays.
     pub(super) fn take(&mut self, index: usize) -> NodeCopy {
         let node = self.node_mut(index);
-        NodeCopy { data: node.data.take(), acl: node.acl.take(), ..*node }
+        NodeCopy { data: node.data.take(), acl: node.acl.take(), ..node.clone() }
+    }
+
+    /// Leaves each open ACL unspecified, as an export does. So no copy opens a protected znode.
+    pub fn omit_open_acls(&mut self) {
+        for Entry { node, .. } in &mut self.entries {
+            if !node.has_restricted_acl() {
+                node.acl = None;
+            }
+        }
     }
 
     fn push(&mut self, path: &str, node: NodeCopy) {

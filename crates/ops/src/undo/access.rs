@@ -10,11 +10,13 @@ use inspect::acl;
 use rookeeper_client::{Client, Perms};
 use tokio::sync::OnceCell;
 
+use super::Plan;
+use super::apply::AclWrite;
 use super::present::Present;
-use super::write::{AclWrite, Kind, Write};
-use super::{Plan, ancestors, parent_of};
 use crate::interim_acl::{self, OwnIdentity};
+use crate::paths::{ancestors, parent_of};
 use crate::permissions::{self, Need, is_open};
+use crate::subtree::batch::{Kind, Write};
 use crate::subtree::counters::interim_child;
 use crate::subtree::try_writes;
 
@@ -38,7 +40,7 @@ impl Plan {
         needs.extend(self.first_acls.iter().map(|it| (&*it.path, Perms::ADMIN)));
 
         let needs = needs.into_iter().map(|(path, perms)| Need { path: path.to_owned(), perms });
-        permissions::check(client, needs.collect()).await
+        permissions::check(client, needs).await
     }
 
     /// The permissions that the writes take on the znodes that may get an interim ACL.

@@ -4,16 +4,21 @@ use std::sync::Arc;
 
 use command::{CommandError, CommandResult};
 use futures_util::future::join_all;
-use rookeeper_client::{Acl, Client, ErrorCode, MultiError, Perms};
+use rookeeper_client::{Acl, Client, ErrorCode, ReadError};
 
 use super::missing::Preempted;
-use super::write::{AclWrite, Kind, Write};
 use super::{Action, Plan};
-use crate::subtree::{error_of, for_each};
+use crate::pipeline::IN_FLIGHT_MAX;
+use crate::subtree::batch::{Failure, Kind, Write, send};
 use crate::{PathContext, Progress, is_connection_error};
 
-/// The maximum number of single writes in flight.
-pub(super) const IN_FLIGHT_MAX: usize = 64;
+/// A setACL, which no multi can hold.
+#[derive(Clone)]
+pub(super) struct AclWrite {
+    pub(super) path: Arc<str>,
+    pub(super) acl: Arc<[Acl<'static>]>,
+    pub(super) version: i32,
+}
 
 impl Plan {
     /// Applies the plan. It stops at the first write that fails, and names the znode. Returns the
@@ -31,7 +36,7 @@ impl Plan {
         let Err(error) = self.send_all(client, &mut preempted, &mut count).await else {
             return Ok(preempted.paths.len());
         };
-        if done == 0 && !preempted.has_split_a_batch && !is_connection_error(error.code) {
+        if done == 0 && !preempted.has_written && !is_connection_error(error.code) {
             return Err(error.advise("nothing was written"));
         }
 
@@ -74,7 +79,7 @@ impl Plan {
                 self.create_missing(client, batch, preempted).await?;
             } else {
                 check_not_replaced(client, &batch).await?;
-                send(client, &batch).await?;
+                send(client, &batch).await.map_err(explain)?;
             }
             count();
         }
@@ -112,45 +117,31 @@ async fn set_acl(client: &Client, AclWrite { path, acl, version }: &AclWrite) ->
 async fn check_not_replaced(client: &Client, batch: &[&Write]) -> CommandResult {
     let existing = batch.iter().filter_map(|write| match write.kind {
         Kind::Set { seen, .. } => Some((&write.path, seen?.czxid)),
-        Kind::Delete { seen } => Some((&write.path, seen.czxid)),
+        Kind::Delete { czxid, .. } => Some((&write.path, czxid?)),
         Kind::Create { .. } | Kind::Counter { .. } => None,
     });
-    let check = |(path, czxid): (&Arc<str>, _)| {
-        let client = client.clone();
-        let path = path.clone();
-        async move {
-            match client.exists(&path).await.for_path(&path) {
-                Ok(Some(stat)) if stat.czxid != czxid => Err(conflict(&path, "was replaced")),
-                // The restored ACL may lack READ.
-                Err(error) if error.code != Some(ErrorCode::NoAuth) => Err(error),
-                Ok(_) | Err(_) => Ok(()),
-            }
-        }
-    };
+    let existing = Vec::from_iter(existing);
 
-    let checks = for_each(&mut Progress::hidden(), existing.collect(), error_of, check).await;
-    checks.into_iter().collect()
+    let stats = client.stat_each(existing.iter().map(|(path, _)| path)).await;
+    for ((path, czxid), stat) in existing.into_iter().zip(stats) {
+        match stat {
+            Ok(stat) if stat.czxid != czxid => return Err(conflict(path, "was replaced")),
+            // The restored ACL may lack READ, and the write names a znode that is missing.
+            Ok(_) | Err(ReadError::NoAuth | ReadError::NoNode) => {}
+            failed => failed.for_path(path).map(drop)?,
+        }
+    }
+    Ok(())
 }
 
-pub(super) async fn send(client: &Client, batch: &[&Write]) -> CommandResult {
-    // The longest data fits only in a request of its own.
-    if let [Write { path, kind: Kind::Set { data: Some(data), seen } }] = batch {
-        let set = client.set(path, data).version(seen.map_or(0, |seen| seen.version)).await;
-        return set.for_path(path).map(drop).map_err(|error| name_conflict(error, path));
-    }
-
-    let hidden = [Acl::world(Perms::DELETE)];
-    let sent = batch.iter().fold(client.multi(), |multi, it| it.add_to(multi, &hidden)).await;
-
-    let part = if let Err(MultiError::Part { part, .. }) = sent { part } else { 0 };
-    let mut parts = batch.iter().flat_map(|write| std::iter::repeat_n(write, write.parts()));
-    let write = parts.nth(part).unwrap_or(&batch[0]);
-    sent.for_path(&write.path).map(drop).map_err(|error| match (&write.kind, error.code) {
+/// Says which change of another client has failed a write, if one has.
+pub(super) fn explain(Failure { write, error }: Failure<'_>) -> CommandError {
+    match (&write.kind, error.code) {
         (Kind::Create { .. } | Kind::Counter { .. }, Some(ErrorCode::NoNode)) => {
             name_conflict(error, write.needs().0)
         }
         _ => name_conflict(error, &write.path),
-    })
+    }
 }
 
 fn name_conflict(error: CommandError, path: &str) -> CommandError {

@@ -5,26 +5,23 @@
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
-use command::{CommandError, CommandResult};
-use futures_util::future::join_all;
+use command::CommandResult;
 use rookeeper_client::{Client, ErrorCode};
 
-use super::apply::{IN_FLIGHT_MAX, send};
+use super::Plan;
+use super::apply::explain;
 use super::past::PastZnodes;
 use super::present::Present;
-use super::write::{Kind, Write};
-use super::{Plan, ancestors};
-
-/// How often a znode is created whose parent keeps coming and going.
-const ATTEMPTS: usize = 100;
+use crate::paths::ancestors;
+use crate::subtree::batch::{Failure, Kind, Write, create_with_ancestors, send_or_split};
 
 /// What other clients have done during the undo.
 #[derive(Default)]
 pub(super) struct Preempted {
     /// The znodes that they have created first.
     pub(super) paths: HashSet<Arc<str>>,
-    /// True once a conflict has made the undo send the writes of a multi one by one.
-    pub(super) has_split_a_batch: bool,
+    /// True once the undo has applied a write, even if others of its batch have failed.
+    pub(super) has_written: bool,
 }
 
 /// The creates of the existing ancestors of `writes`, sorted. The server removes an empty container
@@ -65,99 +62,52 @@ impl Plan {
             return Ok(());
         }
 
-        match send(client, &batch).await {
-            Err(error) if may_be_conflict(&error) => preempted.has_split_a_batch = true,
-            sent => return sent,
-        }
+        let count = batch.len();
+        let failures = send_or_split(client, &batch, may_be_conflict).await;
+        preempted.has_written |= failures.len() < count;
 
-        // Beside a busy application, a repeated multi could fail forever.
-        for writes in batch.chunks(IN_FLIGHT_MAX) {
-            let results = join_all(writes.chunks(1).map(|it| send(client, it))).await;
-            for (write, mut result) in writes.iter().zip(results) {
-                let is_create = matches!(write.kind, Kind::Create { .. });
-                if is_create && result.as_ref().is_err_and(|it| it.code == Some(ErrorCode::NoNode))
-                {
-                    result = self.create_with_ancestors(client, write, preempted).await;
+        for Failure { write, mut error } in failures {
+            if matches!(write.kind, Kind::Create { .. }) && error.code == Some(ErrorCode::NoNode) {
+                let find = |path: &str| {
+                    find_create(&self.spare_parents, path)
+                        .or_else(|| find_create(&self.writes, path))
+                };
+                // These are the undo's own znodes after all, and need their final ACLs.
+                let on_created = |created: &Write| {
+                    preempted.paths.remove(&created.path);
+                    preempted.has_written = true;
+                };
+                match create_with_ancestors(client, self.capacity, write, find, on_created).await {
+                    Ok(()) => continue,
+                    Err(cause) => error = cause,
                 }
-                preempted.accept(write, result)?;
             }
+            preempted.accept(Failure { write, error })?;
         }
         Ok(())
-    }
-
-    /// An application may delete an empty parent at once, so both are created in one multi.
-    async fn create_with_ancestors(
-        &self,
-        client: &Client,
-        write: &Write,
-        preempted: &mut Preempted,
-    ) -> CommandResult {
-        for _ in 1..ATTEMPTS {
-            let mut batch = self.missing_ancestors(client, &write.path).await;
-            let has_ancestors = !batch.is_empty();
-            batch.push(write);
-
-            // Large znodes take an attempt each.
-            let bytes: usize = batch.iter().map(|it| self.capacity.size_of(it)).sum();
-            let is_last = !has_ancestors || bytes <= self.capacity.bytes;
-            if !is_last {
-                batch.truncate(1);
-            }
-
-            match send(client, &batch).await {
-                Err(error) if error.code == Some(ErrorCode::NoNode) => continue,
-                Err(error) if error.code == Some(ErrorCode::NodeExists) && has_ancestors => {
-                    continue;
-                }
-                sent => sent?,
-            }
-
-            // These are the undo's own znodes after all, and need their final ACLs.
-            for created in batch {
-                preempted.paths.remove(&created.path);
-            }
-            if is_last {
-                return Ok(());
-            }
-        }
-        send(client, &[write]).await
-    }
-
-    /// The creates of the ancestors that do not exist, highest first.
-    async fn missing_ancestors(&self, client: &Client, path: &str) -> Vec<&Write> {
-        let mut creates = Vec::new();
-        for ancestor in ancestors(path) {
-            // The write reports any error that matters.
-            if !matches!(client.exists(ancestor).await, Ok(None)) {
-                break;
-            }
-            let spare = find_create(&self.spare_parents, ancestor);
-            creates.extend(spare.or_else(|| find_create(&self.writes, ancestor)));
-        }
-        creates.reverse();
-        creates
     }
 }
 
 impl Preempted {
     /// Returns the error of a write, unless another client has made that write needless.
-    fn accept(&mut self, write: &Write, result: CommandResult) -> CommandResult {
-        let Err(error) = result else { return Ok(()) };
-        match (&write.kind, error.code) {
+    fn accept(&mut self, failure: Failure<'_>) -> CommandResult {
+        match (&failure.write.kind, failure.error.code) {
             (Kind::Create { .. }, Some(ErrorCode::NodeExists)) => {
-                self.paths.insert(Arc::clone(&write.path));
+                self.paths.insert(Arc::clone(&failure.write.path));
                 Ok(())
             }
             // The restored znode has been deleted, replaced or set already.
-            (Kind::Counter { .. } | Kind::Set { .. }, _) if may_be_conflict(&error) => Ok(()),
-            _ => Err(error),
+            (Kind::Counter { .. } | Kind::Set { .. }, Some(code)) if may_be_conflict(code) => {
+                Ok(())
+            }
+            _ => Err(explain(failure)),
         }
     }
 }
 
-fn may_be_conflict(error: &CommandError) -> bool {
+fn may_be_conflict(code: ErrorCode) -> bool {
     use ErrorCode::{BadVersion, NoChildrenForEphemerals, NoNode, NodeExists};
-    matches!(error.code, Some(BadVersion | NoChildrenForEphemerals | NoNode | NodeExists))
+    matches!(code, BadVersion | NoChildrenForEphemerals | NoNode | NodeExists)
 }
 
 /// `writes` is sorted by restored path, and a create precedes the other writes for its znode.

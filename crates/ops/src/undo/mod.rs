@@ -9,32 +9,17 @@
 
 mod access;
 mod apply;
+mod deleted;
 mod missing;
 mod origin;
 mod past;
 mod path_map;
 mod plan;
 mod present;
-mod write;
 
+pub use deleted::DeletedBy;
 pub use origin::PlanError;
-pub use past::{Chroot, DeletedBy, Past, Scope};
+pub use past::{Chroot, Past, Scope};
 pub use plan::{Action, Plan, Row, UndoOptions};
 pub use present::topmost_missing;
 pub use wire::counter::INTERIM_CHILD;
-
-/// The parent of a path other than `/`.
-fn parent_of(path: &str) -> Option<&str> {
-    let (parent, _) = path.rsplit_once('/').filter(|_| path != "/")?;
-    Some(if parent.is_empty() { "/" } else { parent })
-}
-
-/// The ancestors of a path, nearest first.
-fn ancestors(path: &str) -> impl Iterator<Item = &str> {
-    std::iter::successors(parent_of(path), |path| parent_of(path))
-}
-
-/// True if `path` is `root` or below it.
-fn is_within(path: &str, root: &str) -> bool {
-    path == root || ancestors(path).any(|it| it == root)
-}

@@ -5,13 +5,15 @@ use std::sync::Arc;
 
 use base::{SessionId, Zxid};
 use formats::connect_string::split_chroot;
+use inspect::applications::Recognizer;
 use inspect::history::{
     Change, Depth, Listing, Moment, Operation, Point, Selection, Source, Znode,
 };
 use tree::Owner;
 
+use super::deleted::{DeletedBy, DeletedZnodes};
 use super::path_map::PathMap;
-use super::{ancestors, is_within, parent_of};
+use crate::paths::parent_of;
 
 /// Each box takes the memory that the scan has just freed for the same znode.
 pub(super) type PastZnodes = PathMap<Box<Znode>>;
@@ -40,6 +42,14 @@ impl Chroot {
         if path == "/" && !self.0.is_empty() { self.0.clone() } else { format!("{}{path}", self.0) }
     }
 
+    /// Shows `recognizer` the server's path for one of the client, without a copy if they are equal.
+    pub(crate) fn observe(&self, recognizer: &mut Recognizer, path: &str) {
+        match self.0.is_empty() {
+            true => recognizer.observe(path),
+            false => recognizer.observe(&self.to_server(path)),
+        }
+    }
+
     /// Returns the client's path for one of the server that is inside the chroot.
     #[must_use]
     pub fn to_client<'p>(&self, path: &'p str) -> &'p str {
@@ -64,23 +74,6 @@ pub struct Scope<'a> {
     pub root: &'a str,
     /// `None` for the whole subtree.
     pub deleted_by: Option<&'a DeletedBy>,
-}
-
-/// Limits an undo to the znodes that one session has deleted, and their ancestors.
-pub struct DeletedBy {
-    /// The session.
-    pub session: SessionId,
-    /// The client's path of the subtree in which its deletes count.
-    pub root: String,
-}
-
-impl DeletedBy {
-    fn selects(&self, change: &Change, path: &str) -> bool {
-        change.operation == Operation::Delete
-            && change.session == self.session
-            && !change.is_ephemeral
-            && is_within(path, &self.root)
-    }
 }
 
 /// A subtree at a moment, without its ephemeral znodes.
@@ -134,9 +127,10 @@ impl Past {
         }
 
         // A parent may have given out more numbers between the moment and its deletion.
-        let listing = Listing { selection, since: Some(Moment::Zxid(at.zxid)), has_values: false };
+        let since = Some(Moment::Zxid(at.zxid));
+        let listing = Listing { selection, since, has_values: deleted_by.is_some() };
         let mut writes = BTreeMap::new();
-        let mut deleted = HashSet::new();
+        let mut deleted = DeletedZnodes::default();
         let mut follow = |change: Change| {
             let path = chroot.to_client(&change.path);
             let stamp = (change.zxid, change.time_ms);
@@ -149,39 +143,38 @@ impl Past {
                 Operation::SetAcl | Operation::Reconfig => {}
             }
 
-            if deleted_by.is_some_and(|it| it.selects(&change, path)) && change.zxid > at.zxid {
-                select_with_ancestors(path, &znodes, &mut deleted);
-            }
             if let Some(counter) = change.parent_counter
                 && let Some(parent) = parent_of(path).and_then(|parent| znodes.get_mut(parent))
             {
                 parent.stat.cversion = parent.stat.cversion.max(counter);
             }
-            Ok(())
+
+            match deleted_by.filter(|_| change.zxid > at.zxid) {
+                Some(by) => {
+                    let path = path.to_owned();
+                    deleted.follow(by, change, &path, &znodes)
+                }
+                None => Ok(()),
+            }
         };
 
         let later = match source {
             Source::Archive(path) if !path.is_file() || path.as_os_str() == "-" => {
                 Err("an archive from a pipe is read only up to the moment".to_owned())
             }
-            _ => source.changes(&listing, progress, &mut follow),
+            _ => source.changes_within(&listing, bytes_max, progress, &mut follow),
         };
 
         let end = later.as_ref().ok().map(|it| it.to);
         // Damage after the moment must not prevent the undo.
         let gaps = later.map_or_else(|error| vec![error], |summary| summary.missing);
-        let deleted = deleted_by.map(|it| (it.session, deleted));
+        let deleted = deleted_by.map(|it| (it.session, deleted.finish(&mut znodes)));
         let root = root.to_owned();
         Ok(Past { root, chroot, at, znodes, notes, end, later: writes, gaps, deleted })
     }
-}
 
-/// Selects nothing for a znode that did not exist at the moment.
-fn select_with_ancestors(path: &str, past: &PastZnodes, selected: &mut HashSet<Arc<str>>) {
-    for path in std::iter::once(path).chain(ancestors(path)) {
-        let (shared, then) = past.share(path);
-        if then.is_none() || !selected.insert(shared) {
-            return;
-        }
+    /// The client's paths that a [`DeletedBy`] has selected, if there is one.
+    pub fn deleted_paths(&self) -> Option<impl Iterator<Item = &str>> {
+        self.deleted.as_ref().map(|(_, paths)| paths.iter().map(|path| &**path))
     }
 }

@@ -19,6 +19,12 @@ impl<V> PathMap<V> {
         PathMap(entries)
     }
 
+    /// Adds paths that the map lacks.
+    pub(super) fn extend(&mut self, entries: Vec<(Arc<str>, V)>) {
+        self.0.extend(entries);
+        self.0.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -11,14 +11,16 @@ use rookeeper_client::{Acl, Client};
 use serde::Serialize;
 use tree::Owner;
 use wire::Limits;
-use wire::counter::request_data;
 
+use super::apply::AclWrite;
 use super::missing::spare_parents;
 use super::past::PastZnodes;
-use super::present::{Current, Present, Versions};
-use super::write::{AclWrite, Capacity, Kind, Write};
-use super::{Past, PlanError, ancestors, is_within, parent_of};
-use crate::subtree::counters::{Raise, choose_jumps, interim_child, sequence_number};
+use super::present::{Current, Present};
+use super::{Past, PlanError};
+use crate::paths::{ancestors, is_within, parent_of};
+use crate::subtree::batch::{Capacity, Kind, Versions, Write};
+use crate::subtree::counters::{Raise, choose_jumps, sequence_number};
+use crate::subtree::is_restricted;
 
 /// The room that a multi leaves for the headers of its request and transaction.
 const HEADER_BYTES: u32 = 256;
@@ -26,7 +28,8 @@ const HEADER_BYTES: u32 = 256;
 /// What an undo does.
 #[derive(Clone, Debug, Default)]
 pub struct UndoOptions {
-    /// True if znodes that exist are left as they are.
+    /// True if znodes that exist are left as they are, except the empty ones that a client has put in
+    /// the place of those that a session has deleted.
     pub only_creates: bool,
     /// The roots of the subtrees to leave alone.
     pub excluded: Vec<String>,
@@ -135,12 +138,14 @@ impl Plan {
         past.later.clear();
         select(&mut past, &mut present, &options)?;
         let doubt = describe_gaps(&past, &present, &options);
-        let Past { chroot, at: to, mut znodes, notes, .. } = past;
+        let Past { at: to, mut znodes, notes, deleted, .. } = past;
+        let is_of_session = deleted.is_some();
+        drop(deleted);
 
         let default = Limits::default().frame_bytes_max;
         let bytes = options.request_bytes_max.unwrap_or(default).min(default);
         let bytes = bytes.saturating_sub(HEADER_BYTES) as usize;
-        let capacity = Capacity { bytes, chroot_bytes: chroot.0.len() };
+        let capacity = Capacity::new(client, bytes);
         let mut plan = Plan {
             to,
             before,
@@ -159,6 +164,7 @@ impl Plan {
         znodes.retain(|path| !present.is_blocked(path));
         for (path, then) in znodes.iter_mut() {
             match present.znodes.get(path) {
+                Some(now) if options.only_creates && is_of_session => plan.refill(path, then, now),
                 Some(_) if options.only_creates => {}
                 Some(now) => plan.overwrite(path, then, now, present.values.remove(path)),
                 None => plan.create(path, then),
@@ -245,6 +251,25 @@ impl Plan {
         self.writes.extend(set.map(|kind| Write { path: Arc::clone(path), kind }));
     }
 
+    /// A lock's client creates its deleted parents again at once, empty and often open. They get
+    /// their data and ACL back. Any other znode that a client has created again is that client's.
+    fn refill(&mut self, path: &Arc<str>, then: &Znode, now: &Current) {
+        let has_acl = now.has_acl_of(then) != Some(false);
+        let is_blank = now.stat.version == 0 && now.data_bytes.unwrap_or(0) == 0;
+        let has_data =
+            now.has_past_data || is_blank && then.data.as_ref().is_none_or(Vec::is_empty);
+        if now.stat.czxid == then.stat.czxid || has_data && has_acl {
+            return;
+        }
+
+        if is_blank && (has_acl || !is_restricted(&now.acl)) {
+            // The spare parents need the data too.
+            self.overwrite(path, &mut then.clone(), now, None);
+        } else {
+            self.list(Action::Keep, path, "created again, with other data or another ACL", None);
+        }
+    }
+
     fn overwrite(
         &mut self,
         path: &Arc<str>,
@@ -326,11 +351,7 @@ impl Plan {
         for raise in raises {
             let detail = format!("next sequence number {}", raise.to() + raise.new_children);
             self.list(Action::Counter, &Arc::from(raise.parent.as_str()), &detail, None);
-
-            let path = interim_child(&raise.parent).into();
-            let request = request_data(raise.to());
-            let kind = Kind::Counter { raise: Box::new(raise), request };
-            self.writes.push(Write { path, kind });
+            self.writes.push(Write::counter(raise));
         }
 
         // The sort is stable, so the writes to one znode keep their order.
@@ -352,8 +373,8 @@ impl Plan {
                 self.list(Action::Keep, path, why, None);
             } else {
                 self.list(Action::Delete, path, &size_text(now.data_bytes), Some(now.stat));
-                self.writes
-                    .push(Write { path: path.clone(), kind: Kind::Delete { seen: now.stat } });
+                let kind = Kind::Delete { version: now.stat.version, czxid: Some(now.stat.czxid) };
+                self.writes.push(Write { path: path.clone(), kind });
             }
         }
     }

@@ -3,24 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use base::Zxid;
 use command::{CommandError, CommandResult};
 use inspect::history::Znode;
-use rookeeper_client::{Acl, Client, ReadError, Stat};
+use rookeeper_client::{Acl, Client, Stat};
 
+use super::Past;
 use super::path_map::PathMap;
-use super::{Past, ancestors, is_within};
 use crate::PathContext;
-use crate::subtree::{SubtreeStream, child_names, counter_of};
-
-/// The part of a stat that reveals a concurrent change.
-#[derive(Clone, Copy)]
-pub(super) struct Versions {
-    pub(super) czxid: Zxid,
-    pub(super) mzxid: Zxid,
-    pub(super) version: i32,
-    pub(super) aversion: i32,
-}
+use crate::paths::{ancestors, is_within};
+use crate::subtree::batch::{Versions, missing_ancestors};
+use crate::subtree::{self, Detail, Entry, Found, Rules, Walk, counter_of};
 
 /// A znode that an undo may write. Its data is compared as it arrives, and is not kept.
 pub(super) struct Current {
@@ -35,16 +27,17 @@ pub(super) struct Current {
 }
 
 impl Current {
-    fn new(read: &ReadZnode, then: Option<&Znode>, previous: Option<&Current>) -> Current {
+    fn new(read: &subtree::Znode, then: Option<&Znode>, previous: Option<&Current>) -> Current {
         // Most znodes have their old ACL, or that of their neighbor.
         let known = [then.map(|it| &it.acl), previous.map(|it| &it.acl)];
-        let shared = known.into_iter().flatten().find(|acl| acl[..] == read.acl[..]);
+        let acl = read.acl.as_deref().map_or(&[][..], Vec::as_slice);
+        let shared = known.into_iter().flatten().find(|known| known[..] == *acl);
 
         let Stat { czxid, mzxid, version, aversion, ctime, mtime, .. } = read.stat;
         Current {
             data_bytes: read.data.as_ref().map(Vec::len),
             has_past_data: then.is_some_and(|then| then.data == read.data),
-            acl: shared.map_or_else(|| Arc::from(read.acl.as_slice()), Arc::clone),
+            acl: shared.map_or_else(|| Arc::from(acl), Arc::clone),
             stat: Versions { czxid, mzxid, version, aversion },
             ctime,
             mtime,
@@ -98,28 +91,16 @@ impl Present {
             return check_creatable(client, past).await.map(|()| present);
         }
 
-        let has_reserved_child = past.chroot.is_reserved("/zookeeper");
-        let read = move |client: Client, path: String| async move {
-            let (found, mut names) = match find(&client, &path).await {
-                Err(ReadError::NoNode) => (Found::Nothing, Vec::new()),
-                Err(ReadError::NoAuth) => (Found::Unreadable, Vec::new()),
-                found => found.for_path(&path)?,
-            };
-            if has_reserved_child && path == "/" {
-                names.retain(|name| name != "zookeeper");
-            }
-            Ok((found, names))
-        };
-
-        let bytes_of = |found: &Found| match found {
-            Found::Znode(znode) => znode.data.as_ref().map_or(0, Vec::len),
-            Found::Ephemeral | Found::Unreadable | Found::Nothing => 0,
-        };
-        let mut stream = SubtreeStream::open(client, root, bytes_of, read).await?;
+        let skips_reserved = past.chroot.is_reserved("/zookeeper");
+        let rules = Rules { skips_reserved, ..Rules::new(Detail::PersistentData) };
+        let mut walk = Walk::start(client, &[root], rules);
 
         let mut entries: Vec<(Arc<str>, Current)> = Vec::new();
-        while let Some((path, found)) = stream.next().await? {
+        while let Some(Entry { path, found }) = walk.next().await? {
             match found {
+                Found::Znode(znode) if znode.stat.ephemeral_owner != 0 => {
+                    present.ephemerals.insert(path);
+                }
                 Found::Znode(znode) => {
                     let (path, then) = past.znodes.share(&path);
                     let previous = entries.last().map(|(_, previous)| previous);
@@ -129,9 +110,7 @@ impl Present {
                     }
                     entries.push((path, current));
                 }
-                Found::Ephemeral => drop(present.ephemerals.insert(path)),
-                Found::Unreadable => drop(present.unreadable.insert(path)),
-                Found::Nothing => {}
+                Found::Unreadable | Found::Name => drop(present.unreadable.insert(path)),
             }
         }
 
@@ -154,40 +133,6 @@ impl Present {
     }
 }
 
-/// A znode as the server has sent it.
-struct ReadZnode {
-    data: Option<Vec<u8>>,
-    acl: Vec<Acl<'static>>,
-    stat: Stat,
-}
-
-/// What an undo finds at a path.
-enum Found {
-    Znode(ReadZnode),
-    Ephemeral,
-    Unreadable,
-    /// The znode was deleted after its parent was listed.
-    Nothing,
-}
-
-/// Reads a znode, and the names of its children.
-async fn find(client: &Client, path: &str) -> Result<(Found, Vec<String>), ReadError> {
-    let (node, (acl, acl_stat)) = tokio::try_join!(client.get(path), client.acl(path))?;
-    if node.stat.ephemeral_owner != 0 {
-        return Ok((Found::Ephemeral, Vec::new()));
-    }
-
-    let names = match node.stat.num_children {
-        0 => Vec::new(),
-        _ => child_names(client, path).await?,
-    };
-
-    // Each version must be that of the value which was read with it.
-    let stat = Stat { aversion: acl_stat.aversion, ..node.stat };
-    let data = (!node.is_null).then_some(node.data);
-    Ok((Found::Znode(ReadZnode { data, acl, stat }), names))
-}
-
 /// Checks a root that does not exist.
 async fn check_creatable(client: &Client, past: &Past) -> CommandResult {
     let Past { root, at, .. } = past;
@@ -204,13 +149,5 @@ async fn check_creatable(client: &Client, past: &Past) -> CommandResult {
 
 /// The highest ancestor of `path` that does not exist.
 pub async fn topmost_missing<'p>(client: &Client, path: &'p str) -> Option<&'p str> {
-    let mut missing = None;
-    for ancestor in ancestors(path) {
-        match client.exists(ancestor).await {
-            Ok(None) => missing = Some(ancestor),
-            // The write reports any error that matters.
-            Ok(Some(_)) | Err(_) => break,
-        }
-    }
-    missing
+    missing_ancestors(client, path).await.first().copied()
 }

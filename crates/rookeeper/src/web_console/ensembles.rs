@@ -40,6 +40,7 @@ impl EnsembleOptions {
             settings: self.connection.settings,
             host_status: None,
             host_files: None,
+            is_local_only: false,
             is_read_only: self.read_only,
         })
     }

@@ -176,6 +176,7 @@ fn describe_host(config: &ServerConfig, server: &server::Server) -> Ensemble {
         directories: Vec::from_iter(is_development.then_some(files)),
         host_status: Some(Box::new(Host(server.status_reader()))),
         host_files: Some(HostFiles { directory, has_superuser }),
+        is_local_only: is_development && config.listen.is_on_loopback(),
         is_read_only: console.is_some_and(|it| it.is_read_only),
         ..Ensemble::default()
     }
@@ -217,10 +218,12 @@ pub(crate) fn start_for_ensemble(
     admins: Vec<SocketAddr>,
     directories: Vec<Directory>,
     has_java_member: bool,
+    is_local_only: bool,
 ) {
     let admin_ports = admins.into_iter().filter_map(local_admin_port).collect();
     let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
-    let ensemble = Ensemble { servers, admin_ports, directories, ..Ensemble::default() };
+    let ensemble =
+        Ensemble { servers, admin_ports, directories, is_local_only, ..Ensemble::default() };
     let options = Options::on_loopback(port, ensemble, memory_limit_bytes() / 4);
     match bind_embedded(Options { has_own_servers: !has_java_member, ..options }) {
         Ok(console) => {

@@ -105,7 +105,7 @@ pub(crate) struct DriverState {
     completions: Completions,
     recorder: Recorder,
     pub(crate) quorum_metrics: QuorumMetrics,
-    state_log: StateLog,
+    pub(crate) state_log: StateLog,
     /// `None` if the audit log is disabled.
     audit: Option<Arc<Mutex<Tracker>>>,
 }

@@ -10,6 +10,8 @@ use node::{DiskOp, Effect, PeerMessage, ServerCore, ServerMode};
 /// last component as their class.
 pub const BARE_STATE_TARGET: &str = concat!(module_path!(), "::QuorumPeer");
 
+const STARTING: &str = "STARTING";
+
 /// Remembers the last state, so that each line can say how long that has lasted.
 pub(crate) struct StateLog {
     state: &'static str,
@@ -21,7 +23,12 @@ pub(crate) struct StateLog {
 
 impl StateLog {
     pub(crate) fn new(now_ms: i64) -> StateLog {
-        StateLog { state: "STARTING", since_ms: now_ms, epoch: None, leader: None, ensemble: None }
+        StateLog { state: STARTING, since_ms: now_ms, epoch: None, leader: None, ensemble: None }
+    }
+
+    /// When the member has entered its state; `None` before its first one.
+    pub(crate) fn since_ms(&self) -> Option<i64> {
+        (self.state != STARTING).then_some(self.since_ms)
     }
 
     /// Logs the effect if it changes the state or starts a sync.

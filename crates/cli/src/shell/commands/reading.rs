@@ -90,7 +90,7 @@ fn ls(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         if args.has("s") && shell.is_strict() {
             eprint_line("warning: -s has no effect with -R");
         }
-        return super::subtree::list(shell, &super::subtree::load(shell, path)?, |_| true);
+        return super::subtree::list(shell, path);
     }
 
     let mut children = if wants_watch(args, "[-w]") {

@@ -7,13 +7,14 @@ use command::{CommandError, CommandResult, eprint_if_terminal};
 use formats::escape::{escape_field, escape_lines};
 use inspect::usage::Usage;
 use ops::check_path;
-use ops::space::{Measured, Unreadable, measure};
-use ops::subtree::{DELETE_BATCH, Subtree, matches_pattern, stream_data};
+use ops::space::{Filter, Measured, measure};
+use ops::subtree::{DELETE_BATCH, Detail, Entry, Found, Listing, PathSample, Rules, Walk};
 use serde_json::json;
 
 use super::{Command, parse_number};
-use crate::common::output::CommandOutput;
+use crate::common::output::{CommandOutput, PathPrinter};
 use crate::shell::Shell;
+use crate::subtrees::find::print_paths;
 use crate::subtrees::tree::{Tree, name};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -32,10 +33,10 @@ pub(super) const COMMANDS: &[Command] = &[
 const DELETE_FAILED: &str = "Failed to delete some node(s) in the subtree!";
 
 /// Lists the subtree at `path`.
-pub(crate) fn load(shell: &Shell, path: &str) -> CommandResult<Subtree> {
+pub(crate) fn load(shell: &Shell, path: &str) -> CommandResult<Listing> {
     let path = check_path(path)?;
     let client = shell.client()?;
-    shell.wait(Subtree::load(&client, path))?
+    shell.wait(Listing::load(&client, path))?
 }
 
 fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
@@ -43,18 +44,21 @@ fn delete_all(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let batch = args.value("b").map_or(Ok(DELETE_BATCH), str::parse);
     let batch = batch.map_err(|_| CommandError::new("-b argument must be an int value"))?.max(1);
 
-    let paths = load(shell, args.word(1))?.paths()?;
+    let listing = load(shell, args.word(1))?;
+    let paths = listing.paths()?;
     eprint_if_terminal(&format!("deleting {} znodes in subtree {}", paths.len(), args.word(1)));
-    match shell.wait(ops::subtree::delete_all(&client, &paths, batch))? {
-        Ok(()) => Ok(()),
-        Err(cause) if shell.is_strict() => {
-            Err(CommandError::new(format!("{DELETE_FAILED}\n{}", cause.text)))
-        }
-        Err(cause) => {
-            eprint_if_terminal(&cause.text);
-            Err(CommandError::new(DELETE_FAILED))
-        }
+
+    let done = shell.wait(ops::subtree::delete_all(&client, &paths, batch))?;
+    let Some(cause) = done.error.clone().map(|it| it.with_line(&done.summary())) else {
+        return Ok(());
+    };
+
+    // Scripts compare stderr with that of Apache's shell.
+    if shell.is_strict() {
+        return Err(CommandError::new(format!("{DELETE_FAILED}\n{}", cause.text)));
     }
+    eprint_if_terminal(&cause.text);
+    Err(CommandError::new(DELETE_FAILED))
 }
 
 /// Visits the path and the data of each znode in a subtree, and returns those that it cannot read.
@@ -62,36 +66,26 @@ fn visit_data(
     shell: &Shell,
     root: &str,
     mut visit: impl FnMut(&str, &[u8]),
-) -> CommandResult<Unreadable> {
+) -> CommandResult<PathSample> {
     let root = check_path(root)?;
     let client = shell.client()?;
     shell.wait(async {
-        let mut unreadable = Unreadable::default();
-        let mut stream = stream_data(&client, root).await?;
-        while let Some((path, data)) = stream.next().await? {
-            match data {
-                Some(data) => visit(&path, &data),
-                None => unreadable.record(&path),
+        let mut walk = Walk::open(&client, root, Rules::new(Detail::AllData)).await?;
+        while let Some(Entry { path, found }) = walk.next().await? {
+            if let Found::Znode(znode) = found {
+                visit(&path, znode.data.as_deref().unwrap_or_default());
             }
         }
-        Ok(unreadable)
+        Ok(walk.unreadable)
     })?
 }
 
-/// Prints the paths in a subtree, including its root, that pass the filter. Like Apache's shell, it
-/// stops at a znode that could not be listed.
-pub(super) fn list(
-    shell: &Shell,
-    subtree: &Subtree,
-    is_wanted: impl Fn(&str) -> bool,
-) -> CommandResult {
-    let mut found = Vec::new();
-    let listed = subtree.visit(|path| {
-        if is_wanted(path) {
-            found.push((path.to_owned(), json!(path)));
-        }
-    });
-    shell.print_output(CommandOutput::list(found));
+/// Prints the paths in a subtree. Like Apache's shell, it stops at a znode that it may not list.
+pub(super) fn list(shell: &Shell, root: &str) -> CommandResult {
+    let listing = load(shell, root)?;
+    let mut printer = PathPrinter::new(shell.prints_json());
+    let listed = listing.visit(|path| printer.push_row(path, &[path]));
+    printer.finish();
     listed
 }
 
@@ -106,12 +100,15 @@ fn ancestors(path: &str) -> impl Iterator<Item = &str> {
 }
 
 fn find(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
-    let pattern = args.word(2);
-    let mut subtree = load(shell, args.word(1))?;
-    let unreadable = subtree.skip_unreadable();
+    let root = check_path(args.word(1))?;
+    let filter = Filter { pattern: Some(args.word(2).to_owned()), ..Filter::default() };
+    let client = shell.client()?;
 
-    list(shell, &subtree, |path| matches_pattern(name(path), pattern))?;
-    unreadable.check()
+    shell.wait(async {
+        let mut found = ops::space::find(&client, root, &filter, &mut |_, _| {}).await?;
+        print_paths(&client, &mut found, shell.prints_json()).await?;
+        found.unreadable.check_readable()
+    })?
 }
 
 fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
@@ -130,7 +127,7 @@ fn grep(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
         let row = format!("{}: {}", escape_field(&path), escape_lines(&line));
         (row, json!({ "path": path, "line": line }))
     })));
-    unreadable.check()
+    unreadable.check_readable()
 }
 
 fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
@@ -154,5 +151,5 @@ fn du(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let mut output = CommandOutput::rows(rows);
     output.lines.insert(0, format!("{:>12} {:>12}  path", "bytes", "znodes"));
     shell.print_output(output);
-    unreadable.check()
+    unreadable.check_readable()
 }

@@ -221,14 +221,15 @@ fn set_acl(shell: &mut Shell, args: &ParsedArgs) -> CommandResult {
     let version = version(args)?;
     let path = check_path(args.word(1))?;
     if args.has("R") {
-        let paths = super::subtree::load(shell, path)?.paths()?;
+        let listing = super::subtree::load(shell, path)?;
+        let paths = listing.paths()?;
         eprint_if_terminal(&format!("setting the ACL on {} znodes in subtree {path}", paths.len()));
 
         let mut progress = command::Progress::items("setting ACLs", paths.len() as u64);
         let mut failures = 0;
         for path in paths {
-            let set = shell.wait(client.set_acl(&path, &acl).version(version).into_future())?;
-            if let Err(error) = set.for_path(&path) {
+            let set = shell.wait(client.set_acl(path, &acl).version(version).into_future())?;
+            if let Err(error) = set.for_path(path) {
                 shell.print_notice(&error.text);
                 failures += 1;
             }

@@ -27,15 +27,17 @@ fn measure(status: &StatusCollector) -> Usage {
     let disk = |it: DiskSpace| DiskUsage { free_bytes: it.free_bytes, total_bytes: it.total_bytes };
     let [data_disk, log_disk] = status.health.disk_space().map(|space| space.map(disk));
 
-    let (epoch, data_bytes) = {
+    let (epoch, data_bytes, role_since_ms) = {
         let state = driver.lock();
         let replica = driver.shared.replica.read();
-        (state.engine.core.visible_zxid(&replica.tree).epoch(), replica.tree.data_size())
+        let epoch = state.engine.core.visible_zxid(&replica.tree).epoch();
+        (epoch, replica.tree.data_size(), state.state_log.since_ms())
     };
 
     let limit_bytes = Some(driver.memory.limit_bytes()).filter(|bytes| *bytes != usize::MAX);
     Usage {
         uptime_ms: u64::try_from(driver.clock.mono_ms()).unwrap_or(0),
+        role_ms: role_since_ms.and_then(|it| u64::try_from(driver.clock.mono_ms() - it).ok()),
         epoch: epoch.0.into(),
         looking_count: metrics.counter(Counter::LookingCount),
         requests: sum_timings(&metrics, &[Summary::ReadLatency, Summary::UpdateLatency]),

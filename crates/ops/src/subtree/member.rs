@@ -49,7 +49,7 @@ impl Member {
     }
 
     /// The memory that a command may take for a child list, or for its matches.
-    pub(super) fn share_bytes(&self) -> usize {
+    pub(crate) fn share_bytes(&self) -> usize {
         self.memory_limit_bytes / SHARE_DIVISOR
     }
 
