@@ -158,12 +158,25 @@ pub enum Work {
     ConsoleDirectory,
     /// Scans a log of this many operations.
     History(Traffic, u64),
+    /// Times the commands for subtrees on a million znodes.
+    Subtrees(Shape),
     /// Measures the latencies of [`crate::cloud_cases`].
     Cloud,
     /// Measures a cell of the grid.
     Grid(Cell),
     /// Measures a light client's latency beside a heavy client.
     Isolation(HeavyClient),
+}
+
+/// The shape of a subtree.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Shape {
+    /// Directories of a thousand znodes.
+    Directories,
+    /// One directory.
+    Flat,
+    /// Kafka's topics, in which every other znode is a directory.
+    Topics,
 }
 
 /// What the heavy client of the isolation section does.
@@ -211,6 +224,8 @@ pub enum Unit {
     Count,
     /// A fraction, shown as a percentage; less is better.
     Share,
+    /// A multiple of a baseline; less is better.
+    Multiple,
 }
 
 impl Unit {

@@ -1,13 +1,15 @@
 //! The benchmark rows.
 
 use crate::row::HeavyClient::{CreateAndList, LargeSets, Multis};
-use crate::row::Unit::{Bytes, Count, FewMicroseconds, Microseconds, PerSecond, Seconds, Share};
-use crate::row::{HeavyClient, Metric, Row, Setup, Traffic, Unit, Work};
+use crate::row::Unit::{
+    Bytes, Count, FewMicroseconds, Microseconds, Multiple, PerSecond, Seconds, Share,
+};
+use crate::row::{HeavyClient, Metric, Row, Setup, Shape, Traffic, Unit, Work};
 use crate::setups::{
     CLICKHOUSE, CLOUD, CONSOLE, DEEP, FAILOVER, FAN_OUT, IDLE, ISOLATION, KAFKA, LISTED, MASTERS,
     MILLION, OBSERVERS, RECONNECT, RECONNECT_TLS, SCANNED, SLOW_DISK, SMALLEST_HEAP, SPARSE,
-    START_LARGE, START_SNAPSHOT, TEN_KILOBYTES, THOUSAND, THREE, TLS, TWENTY_MILLION, VOTERS_3,
-    VOTERS_5, VOTERS_7,
+    START_LARGE, START_SNAPSHOT, SUBTREES, TEN_KILOBYTES, THOUSAND, THREE, TLS, TWENTY_MILLION,
+    VOTERS_3, VOTERS_5, VOTERS_7,
 };
 use crate::{cloud_cases, grid};
 
@@ -32,6 +34,27 @@ const SCAN: &[Metric] = &[
     metric("list_s", "time for one znode", Seconds),
     metric("list_bytes", "memory for one znode", Bytes),
 ];
+/// The last four compare our shell with Apache's, which only one shape allows.
+const SUBTREE_COMMANDS: &[Metric] = &[
+    metric("get_s", "a get of each znode", Seconds),
+    metric("set_s", "a set of each znode", Seconds),
+    metric("ls", "`ls -R`, floors", Multiple),
+    metric("shell_ls", "the shell's `ls -R`, floors", Multiple),
+    metric("tree", "`tree`, floors", Multiple),
+    metric("find", "`find`, floors", Multiple),
+    metric("du", "`du`, floors", Multiple),
+    metric("export", "`export`, floors", Multiple),
+    metric("import", "`import`, floors", Multiple),
+    metric("diff", "`diff`, floors", Multiple),
+    metric("cp", "`cp`, floors", Multiple),
+    metric("delete", "`delete -r`, floors", Multiple),
+    metric("deleteall", "the shell's `deleteall`, floors", Multiple),
+    metric("shell_ls_s", "the shell's `ls -R`", Seconds),
+    metric("apache_ls_s", "Apache's `ls -R`", Seconds),
+    metric("deleteall_s", "the shell's `deleteall`", Seconds),
+    metric("apache_deleteall_s", "Apache's `deleteall`", Seconds),
+];
+const FLOORS: &[Metric] = SUBTREE_COMMANDS.split_at(SUBTREE_COMMANDS.len() - 4).0;
 const PER_SESSION: &[Metric] = &[metric("bytes_each", "memory per session", Bytes)];
 const PER_WATCH: &[Metric] = &[metric("bytes_each", "memory per watch", Bytes)];
 const ELECTIONS: Metric = metric("elections", "elections", Count);
@@ -184,6 +207,9 @@ static ROWS: &[Row] = &[
     load("R4-TLS", "get 32×16, TLS", &TLS, traffic(GET, 32, 16)),
     load("W3-TLS", "set 32×16, TLS", &TLS, traffic(SET, 32, 16)),
     row("H-1M", "a log of 1M sets", &SCANNED, Work::History(traffic(SET, 32, 64), 1_000_000), SCAN),
+    row("ST", "1,000 directories", &SUBTREES, Work::Subtrees(Shape::Directories), SUBTREE_COMMANDS),
+    row("ST-flat", "one directory", &SUBTREES, Work::Subtrees(Shape::Flat), FLOORS),
+    row("ST-deep", "a tree like Kafka's", &SUBTREES, Work::Subtrees(Shape::Topics), FLOORS),
     row(
         "UI-open",
         "console on 100k children",

@@ -90,6 +90,9 @@ pub static SCANNED: Setup = Setup {
     ..EMPTY
 };
 
+pub static SUBTREES: Setup =
+    Setup { name: "1M znodes of 100 B, beside a subtree", subjects: BOTH, rounds: 3, ..MILLION };
+
 pub static CONSOLE: Setup = Setup {
     name: "100k children of one znode, with the web console",
     tree: flat(100_000, 100),

@@ -245,6 +245,7 @@ pub fn format_value(value: f64, unit: Unit) -> String {
         Unit::Bytes if value < 1024.0 * 1024.0 => format!("{} KiB", digits(value / 1024.0)),
         Unit::Bytes => format!("{} MiB", digits(value / 1024.0 / 1024.0)),
         Unit::Count => grouped(value),
+        Unit::Multiple => digits(value),
         Unit::Share => format!("{}%", digits(value * 100.0)),
     }
 }

@@ -154,6 +154,7 @@ impl<'a> Fixture<'a> {
                 console::open_directory(self.address(), path, &self.folder)
             }
             Work::Isolation(heavy) => self.isolation(*heavy),
+            Work::Subtrees(shape) => self.subtree_commands(*shape),
             Work::History(traffic, count) => self.history(traffic, *count),
         }
     }

@@ -54,9 +54,11 @@ impl WarmUp {
             | Work::CreateAndList(_)
             | Work::FanOut(_)
             | Work::Isolation(_) => WarmUp::Repeat,
-            Work::IdleCpu | Work::LeaderCost(..) | Work::ConsoleDirectory | Work::History(..) => {
-                WarmUp::Before
-            }
+            Work::IdleCpu
+            | Work::LeaderCost(..)
+            | Work::ConsoleDirectory
+            | Work::History(..)
+            | Work::Subtrees(_) => WarmUp::Before,
         }
     }
 }
