@@ -98,7 +98,7 @@ fn an_item_that_is_taken_after_its_copy_is_named() {
     let here = with_types();
     let change = "rookeeper rm -r /from/c; rookeeper rm /from/t";
     let stderr = run_after_change(&here, "rookeeper mv /from /to", 0, change, 1);
-    assert!(stderr.ends_with("so the target has them: /from/c/x, /from/t\n"), "{stderr}");
+    assert!(stderr.ends_with("so the target has them: /from/t, /from/c/x\n"), "{stderr}");
     assert_eq!(here.stdout("rookeeper ls /"), "to\nzookeeper\n");
 }
 

@@ -76,7 +76,8 @@ export function undoSubtree(path, choice, onDone) {
   /** @param {UndoPlan} plan @param {string} [problem] @returns {Promise<Step>} */
   async function review(plan, problem) {
     const scope = missingOnly.checked && h("p", {}, t("Only missing znodes are restored. No data is overwritten."));
-    const content = [problem && notice(problem, "bad"), scope, offerOthers(leftOut(), include), ...(await planView(plan))];
+    const others = offerOthers(leftOut(), include);
+    const content = [problem && notice(problem, "bad"), scope, others, ...(await planView(plan))];
     if (plan.requests === 0) return { content, back: ask };
     return { content, back: ask, action: t("Apply"), isDangerous: true, run: () => apply(plan) };
   }
