@@ -7,7 +7,7 @@ use std::time::Duration;
 use command::{CommandError, CommandResult, eprint_line};
 use ops::PathContext;
 use ops::acl;
-use ops::subtree::{DELETE_BATCH, Listing, delete_subtree, suggest_undo};
+use ops::subtree::{Listing, delete_subtree, suggest_undo};
 use platform::terminal::END_OF_INPUT;
 use rookeeper_client::{Acl, Client, CreateError, DeleteError, ErrorCode, Perms};
 use serde_json::json;
@@ -17,6 +17,9 @@ use crate::common::duration;
 use crate::common::local::undo_options;
 use crate::common::output::CommandOutput;
 use crate::common::session::{Options, parse_path};
+
+/// A longer deletion prints its undo before it starts.
+const QUIET_DELETES_MAX: usize = 1000;
 
 /// A request with this much data may exceed a server's default `jute.maxbuffer`.
 const LARGE_VALUE_BYTES: usize = 1_000_000;
@@ -297,7 +300,7 @@ async fn delete_recursively(
     };
 
     // A signal can end a long deletion before it has reported anything.
-    let is_long = paths.len() > DELETE_BATCH;
+    let is_long = paths.len() > QUIET_DELETES_MAX;
     if is_long {
         let announcement = format!("deleting {} znodes; {}", paths.len(), describe_undo().await?);
         announcement.lines().for_each(eprint_line);

@@ -27,12 +27,18 @@ pub(crate) const MULTI_BYTES_MAX: usize = 512 << 10;
 /// The bytes that a delete takes in a multi besides its path, with room for a chroot.
 pub(crate) const DELETE_OVERHEAD_BYTES: usize = 128;
 
-/// The size of a copy's multis, which is some hundred small znodes. Other clients' writes wait
-/// behind each.
+/// The largest size of a copy's multis.
 const COPY_MULTI_BYTES: u32 = 64 << 10;
 
+/// Other clients wait behind the writes in flight. With 300 creates in a multi, a copy is a fifth
+/// faster, but their latency doubles.
+pub(super) const MULTI_CREATES_MAX: usize = 64;
+
+/// A delete costs the server less than a create.
+pub(super) const MULTI_DELETES_MAX: usize = 160;
+
 /// So many multis in flight let the client, the server and its disk work at the same time.
-pub(super) const MULTIS_IN_FLIGHT: usize = 3;
+pub(super) const MULTIS_IN_FLIGHT: usize = 4;
 
 /// How often a znode is created whose parent keeps coming and going.
 const ATTEMPTS: usize = 100;

@@ -5,13 +5,15 @@ use std::ops::ControlFlow;
 use command::{CommandError, CommandResult, Suggestion};
 use rookeeper_client::{Client, ErrorCode, Perms};
 
-use super::batch::{Capacity, Failure, MULTI_BYTES_MAX, MULTIS_IN_FLIGHT, Write, send_all};
+use super::batch::{
+    Capacity, Failure, MULTI_BYTES_MAX, MULTI_DELETES_MAX, MULTIS_IN_FLIGHT, Write, send_all,
+};
 use crate::paths::parent_of;
 use crate::permissions::{self, Need};
 use crate::undo::Chroot;
 use crate::{Progress, is_connection_error};
 
-/// The number of deletes in flight, unless the user chooses another.
+/// The number of deletes in a multi of `deleteall`, unless the user chooses another.
 pub const DELETE_BATCH: usize = 1000;
 
 /// What a deletion has done.
@@ -73,7 +75,7 @@ impl<'c> Deleter<'c> {
         Deleter { client, on_conflict, progress, has_stopped: false, done }
     }
 
-    /// Sends the deletes, up to `batch` at a time. Tells `on_gone` of each znode that was gone.
+    /// Sends the deletes, up to `batch` in a multi. Tells `on_gone` of each znode that was gone.
     pub(super) async fn delete(
         &mut self,
         deletes: impl Iterator<Item = Write>,
@@ -86,8 +88,7 @@ impl<'c> Deleter<'c> {
             OnConflict::Continue => (MULTIS_IN_FLIGHT, is_conflict),
         };
 
-        let batches =
-            Capacity::new(self.client, MULTI_BYTES_MAX).group(deletes, batch.div_ceil(in_flight));
+        let batches = Capacity::new(self.client, MULTI_BYTES_MAX).group(deletes, batch);
         send_all(self.client, batches, in_flight, splits, |count, failures| {
             self.done.deleted += count - failures.len();
             self.progress.advance(count, 0);
@@ -154,7 +155,7 @@ pub async fn delete_subtree(client: &Client, paths: &[impl AsRef<str>]) -> Comma
     check_deletable(client, distinct(parents).into_iter().map(str::to_owned)).await?;
 
     let deleter = Deleter::new(client, paths.len(), OnConflict::Continue);
-    Ok(deleter.delete_paths(paths, DELETE_BATCH).await)
+    Ok(deleter.delete_paths(paths, MULTI_DELETES_MAX).await)
 }
 
 /// Fails if the client may not delete the children of one of the `parents`.

@@ -3,14 +3,17 @@
 use command::{CommandError, CommandResult};
 use rookeeper_client::{Client, ReadError};
 
-use super::batch::Write;
+use super::batch::{MULTI_DELETES_MAX, Write};
 use super::counters::Counters;
-use super::delete::{DELETE_BATCH, Deleter, OnConflict, check_deletable, distinct};
+use super::delete::{Deleter, OnConflict, check_deletable, distinct};
 use super::sample::PathSample;
 use super::znode::{NodeCopy, Revision, counter_of, join};
 use super::znodes::Znodes;
 use crate::error::read_error;
 use crate::paths::{is_within, parent_of};
+
+/// How many znodes of the source are read again, and then deleted.
+const CHECKED_ZNODES: usize = 1000;
 
 /// Fails if copying `source` to `target` would write into the source.
 pub fn check_target_outside(source: &str, target: &str) -> CommandResult {
@@ -78,14 +81,14 @@ pub async fn delete_copied(
 
     let mut children_first = (0..copied.len()).rev().peekable();
     while children_first.peek().is_some() && !deleter.has_stopped {
-        let indexes = children_first.by_ref().take(DELETE_BATCH);
+        let indexes = children_first.by_ref().take(CHECKED_ZNODES);
         let znodes = indexes.map(|index| {
             let node = copied.node(index);
             (join(source, copied.path(index)), node.revision, kept_counter(node))
         });
         let deletes = keep_unchanged(client, znodes.collect(), &mut deleter, &mut on_gone).await;
         if !deleter.has_stopped {
-            deleter.delete(deletes.into_iter(), DELETE_BATCH, &mut on_gone).await;
+            deleter.delete(deletes.into_iter(), MULTI_DELETES_MAX, &mut on_gone).await;
         }
     }
 

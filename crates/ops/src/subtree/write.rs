@@ -21,7 +21,8 @@ use tokio::sync::OnceCell;
 use tree::Owner;
 
 use super::batch::{
-    Capacity, Kind, MULTI_BYTES_MAX, MULTIS_IN_FLIGHT, Write, create_with_ancestors, send_all,
+    Capacity, Kind, MULTI_BYTES_MAX, MULTI_CREATES_MAX, MULTIS_IN_FLIGHT, Write,
+    create_with_ancestors, send_all,
 };
 use super::counters::{self, Counters, Raise};
 use super::plan::{Overwrite, Plan, Step, WriteOptions};
@@ -171,7 +172,7 @@ impl Writer<'_> {
 
         let mut last_acl = None;
         let creates = new.iter().map(|step| to_create(step, &mut last_acl));
-        let batches = self.capacity.group(creates, usize::MAX);
+        let batches = self.capacity.group(creates, MULTI_CREATES_MAX);
 
         let mut refused = BTreeSet::new();
         let mut error = None;
