@@ -45,6 +45,7 @@ mod commands {
         mod session_logs;
         pub mod sessions_and_top;
         mod status;
+        mod temporary;
         pub mod unanswered;
     }
 

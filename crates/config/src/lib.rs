@@ -10,6 +10,7 @@
 //! - `topics/`: each key as one typed constant, beside the struct that it fills.
 //! - `key`, `typed`, `table`, `settings`: how keys are declared, listed and looked up.
 //! - `read`, `server_config`: build the complete configuration.
+//! - `overrides`: keys of `zoo.cfg` on the command line of a server for tests.
 //! - `jvm/`: the arguments, variables and files from which a JVM takes its properties.
 //! - `members/`: the `server.N` lines, `myid` and the dynamic configuration files.
 //! - `reports/`: what the log, `doctor` and the admin server say about the settings.
@@ -28,6 +29,7 @@ mod limits_place;
 mod members;
 mod notice;
 mod origin;
+mod overrides;
 mod read;
 mod reports;
 mod server_config;
@@ -45,7 +47,7 @@ pub use formats::properties::{Entry, MalformedEscape, Properties};
 pub use host_env::{HostEnv, SystemEnv};
 pub use jvm::agents::{Agent, JmxExporter};
 pub use jvm::charset::Charset;
-pub use jvm::command_line::{CommandLine, JvmSources};
+pub use jvm::command_line::{CommandLine, FOREIGN_VARIABLES, JvmSources};
 pub use jvm::options::read_options_file;
 pub use jvm::system::SystemProperties;
 pub use limits_place::LimitsPlace;
@@ -56,6 +58,8 @@ pub use members::running;
 pub use node::RequestThrottle;
 pub use notice::{Notice, Severity};
 pub use origin::Origin;
+pub use overrides::Overrides;
+pub use read::temporary_flags;
 pub use reports::disclosed::Disclosed;
 pub use reports::lost_settings::{JavaComparison, LostSetting};
 pub use reports::unknown_protections::UnknownProtection;

@@ -15,7 +15,7 @@ use crate::settings::{Setting, Settings};
 use crate::topics::connections::{MAX_CLIENT_CNXNS, USUAL_PORT, WHITELIST};
 use crate::topics::sessions::{self, TICK_TIME};
 use crate::topics::{admin, directories::DATA_DIR, ensemble, prometheus};
-use crate::{CommandLine, ConfigError, Dirs, Notice, Origin, ServerConfig};
+use crate::{CommandLine, ConfigError, Dirs, Notice, Origin, Overrides, ServerConfig};
 
 /// Purge interval for a server without any configuration. With a `zoo.cfg`, purging is opt-in.
 const DEFAULT_PURGE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
@@ -110,20 +110,27 @@ impl ServerConfig {
     }
 
     /// Builds the configuration of a server for tests: a free port of the loopback address, no HTTP
-    /// ports, no limit per client, and TTL znodes that expire promptly. Properties override these.
+    /// ports, no limit per client, and TTL znodes that expire promptly. Properties override these,
+    /// and so do the operands, which are [`Overrides`].
     ///
     /// # Errors
-    /// Returns an error if a property is invalid, or if there are operands.
+    /// Returns an error if a property or an operand is invalid.
     pub fn temporary(data_dir: &Path, line: &CommandLine) -> Result<Self, ConfigError> {
-        if let Some(operand) = line.operands.first() {
-            let text = format!("--temporary takes -D properties, but no file or port: {operand}");
-            return Err(ConfigError::Usage(text));
+        if line.operands.first().is_some_and(|operand| !operand.contains('=')) {
+            let text = "--temporary takes no file or port, but settings as KEY=VALUE, such as \
+                        tickTime=200, and -D properties";
+            return Err(ConfigError::Usage(text.to_owned()));
         }
 
-        let settings = with_defaults(line, &TEMPORARY_PROPERTIES);
+        let mut overrides = Overrides::parse(&line.operands, false)?;
+        overrides.check_flags(&line.properties)?;
+        overrides.set_default(MAX_CLIENT_CNXNS.name, "0");
+
+        let settings = overrides.apply(with_defaults(line, &TEMPORARY_PROPERTIES))?;
         let loopback = Some(Ipv4Addr::LOCALHOST.into());
-        let mut config = Self::standalone(&settings, loopback, 0, data_dir.to_owned(), None)?;
-        config.limits.max_client_cnxns = 0;
+        let tick = settings.number(&TICK_TIME);
+        let config = Self::standalone(&settings, loopback, 0, data_dir.to_owned(), tick)?;
+        settings.check_overrides()?;
 
         // An agent in the variables of a test is that of the application.
         Ok(finish(config, settings, &CommandLine { agents: Vec::new(), ..line.clone() }))
@@ -140,6 +147,14 @@ impl ServerConfig {
         (line.has_heap_limit && self.memory_limit_bytes.is_none() && !has_system_limit())
             .then(|| Notice::warning(TEXT))
     }
+}
+
+/// The `-D` flags that give a server with a file the defaults of a temporary one. They leave out
+/// the properties of `line`, which they would override.
+#[must_use]
+pub fn temporary_flags(line: &CommandLine) -> Vec<String> {
+    let unset = TEMPORARY_PROPERTIES.iter().filter(|(name, _)| line.properties.get(name).is_none());
+    unset.map(|(name, value)| format!("-D{name}={value}")).collect()
 }
 
 /// The properties of the command line, and those of `defaults` that it does not set.

@@ -59,6 +59,8 @@ pub struct Settings {
     file: Vec<Setting>,
     properties: SystemProperties,
     notices: RefCell<Vec<Notice>>,
+    /// The first value of an override that was read as another one.
+    invalid_override: RefCell<Option<ConfigError>>,
 }
 
 impl Settings {
@@ -112,6 +114,22 @@ impl Settings {
         }
 
         Ok(settings)
+    }
+
+    /// Adds a key of `zoo.cfg` from the command line.
+    pub(crate) fn add_override(&mut self, setting: Setting) -> Result<(), ConfigError> {
+        let name = format!("zookeeper.{}", setting.key);
+        match table::find(&setting.key).map(|key| key.scope) {
+            Some(Scope::File(kind)) => check_kind(kind, &setting)?,
+            _ => self.properties.insert(name, setting.clone()),
+        }
+        self.file.push(setting);
+        Ok(())
+    }
+
+    /// Fails if an override has been read that would only get a warning in a file.
+    pub(crate) fn check_overrides(&self) -> Result<(), ConfigError> {
+        self.invalid_override.take().map_or(Ok(()), Err)
     }
 
     /// Returns the error for a required key that the file lacks.
@@ -232,7 +250,7 @@ impl Settings {
     pub fn parse<T>(&self, key: &Key, remedy: &str, read: impl Fn(&str) -> Option<T>) -> Option<T> {
         let value = read(&self.value(key)?);
         if value.is_none() {
-            self.warn(key, format!("the default is used, as ZooKeeper does; write {remedy}"));
+            self.warn_invalid(key, "the default is used", remedy);
         }
         value
     }
@@ -242,12 +260,23 @@ impl Settings {
         let value = self.get(key);
         let default = key.default;
         if value != "yes" && value != "no" {
-            self.warn(key, format!("read as {default}, as ZooKeeper does; write yes or no"));
+            self.warn_invalid(key, &format!("read as {default}"), "yes or no");
             return default == "yes";
         } else if value != default {
             self.warn(key, risk);
         }
         value == "yes"
+    }
+
+    /// Warns that an invalid value has this `outcome`. `wanted` describes a valid one.
+    pub(crate) fn warn_invalid(&self, key: &Key, outcome: &str, wanted: &str) {
+        self.warn(key, format!("{outcome}, as ZooKeeper does; write {wanted}"));
+
+        let is_override = |it: &Setting| it.origin == Origin::CommandLine && self.file.contains(it);
+        if let Some(setting) = self.find(key).filter(is_override) {
+            let error = setting.invalid(format!("write {wanted}"));
+            self.invalid_override.borrow_mut().get_or_insert(error);
+        }
     }
 
     /// Adds a warning about the value of a key, if it is set.

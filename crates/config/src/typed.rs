@@ -62,7 +62,7 @@ impl Key {
         self.kind(Kind::Bool).custom("boolean", default, |key, settings| {
             let Some(Setting { value, .. }) = settings.find(key) else { return key.default };
             if !is_boolean(&value) {
-                settings.warn(key, "read as false, as ZooKeeper does; write true or false");
+                settings.warn_invalid(key, "read as false", "true or false");
             }
             is_true(&value)
         })

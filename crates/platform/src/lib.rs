@@ -50,7 +50,7 @@ const ON_WINDOWS: &[&str] = &[
      limits.conf are not checked",
     "a child process is ended at once: --grace has no effect, and the ensemble's `stop` is `kill`",
     "what a recipe's command leaves running in the background ends with it",
-    "`rookeeper ensemble` reads its commands only from stdin",
+    "`rookeeper ensemble` reads its commands only from stdin, and cannot pause a server",
     "open files are not counted",
     "there are no local operators: `sessions`, `top` and `shell` cannot use --config",
     "TLS clients need a trust store, and Kerberos a keytab or a ticket file; those of Windows are \

@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::io;
-use std::net::{Shutdown, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
 use std::time::Duration;
 
 use socket2::{Domain, SockAddr, SockRef, Socket, TcpKeepalive, Type};
@@ -22,6 +22,50 @@ pub fn listen(address: SocketAddr, backlog: u32) -> io::Result<TcpListener> {
     socket.set_reuseaddr(cfg!(unix))?;
     socket.bind(address)?;
     socket.listen(backlog)
+}
+
+/// Free ports for servers that open them later, and perhaps several times.
+///
+/// Until this is dropped, Linux gives them to no program that asks for any port, nor to an outgoing
+/// connection. Other systems would refuse the servers too, so there the ports are not held.
+pub struct ReservedPorts {
+    /// The numbers, which are all different.
+    pub numbers: Vec<u16>,
+    _sockets: Vec<Socket>,
+}
+
+impl ReservedPorts {
+    /// Chooses `count` ports that are free on all addresses. Nothing listens on them.
+    ///
+    /// # Errors
+    /// Returns an error if the system has no more ports or descriptors.
+    pub fn choose(count: usize) -> io::Result<ReservedPorts> {
+        let bind = |address: SocketAddr| -> io::Result<Socket> {
+            let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+            if address.is_ipv6() {
+                socket.set_only_v6(false)?;
+            }
+            socket.set_reuse_address(cfg!(linux))?;
+            socket.bind(&address.into())?;
+            Ok(socket)
+        };
+
+        let mut numbers = Vec::new();
+        let mut sockets = Vec::new();
+        for _ in 0..count {
+            // A container may have no IPv6.
+            let socket = bind((Ipv6Addr::UNSPECIFIED, 0).into())
+                .or_else(|_| bind((Ipv4Addr::UNSPECIFIED, 0).into()))?;
+            let address = socket.local_addr()?.as_socket();
+            numbers.push(address.ok_or(io::ErrorKind::AddrNotAvailable)?.port());
+            sockets.push(socket);
+        }
+
+        if !cfg!(linux) {
+            sockets.clear();
+        }
+        Ok(ReservedPorts { numbers, _sockets: sockets })
+    }
 }
 
 /// Turns keepalive probes on, with the system's times.

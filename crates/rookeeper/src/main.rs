@@ -57,11 +57,11 @@ enum Command {
     /// Apache ZooKeeper.
     Server(serve::Arguments),
 
-    /// Run an ensemble on this machine, for experiments.
+    /// Run an ensemble on this machine, for experiments and tests.
     ///
-    /// By default, starts three servers with client ports 2181 to 2183 of loopback. Kill one to see
-    /// a failover. Clients on this machine may change the members with `rookeeper cluster`. Each
-    /// run starts with the members that its options name.
+    /// By default, starts three servers with client ports 2181 to 2183 of loopback. Kill or pause one
+    /// to see a failover. Clients on this machine may change the members with `rookeeper cluster`.
+    /// Each run starts with the members that its options name.
     Ensemble(ensemble::Arguments),
 
     /// Serve the web console for any ZooKeeper ensemble.

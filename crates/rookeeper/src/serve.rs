@@ -43,7 +43,7 @@ const WITHOUT_KEYS: &str =
   rookeeper server
   rookeeper server --port 2182 --listen 0.0.0.0
   rookeeper server conf/zoo.cfg
-  rookeeper server --temporary
+  rookeeper server --temporary tickTime=200
   rookeeper server -Dzookeeper.4lw.commands.whitelist=ruok,mntr 2181 /var/lib/zookeeper")]
 pub(crate) struct Arguments {
     /// The client port of a server without operands [default: 2181].
@@ -81,7 +81,8 @@ pub(crate) struct Arguments {
     /// Run a server for tests, on a free port of 127.0.0.1 and in a temporary folder.
     ///
     /// It prints its address on standard output once it serves. When its standard input closes, it
-    /// removes the folder and exits. TTL znodes are enabled.
+    /// removes the folder and exits. TTL znodes are enabled. Its operands are settings of a zoo.cfg,
+    /// such as tickTime=200.
     #[arg(long)]
     temporary: bool,
 
@@ -105,6 +106,7 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
     let is_temporary = take_switch("--temporary") || arguments.temporary;
     let is_listed_in_jps = take_switch(JPS_SWITCH);
     let file = take_config(arguments.config.as_deref(), &mut words)?;
+    let ready_file = take_option("--ready-file", "a path", None, &mut words)?.map(PathBuf::from);
     let port = take_option("--port", "a number", arguments.port.as_deref(), &mut words)?;
     let listen = take_option("--listen", "an address", arguments.listen.as_deref(), &mut words)?;
 
@@ -151,7 +153,7 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
 
     let is_at_terminal =
         format == Format::Text && arguments.log_file.is_none() && summary::has_reader();
-    let ready_file = arguments.ready_file.as_deref();
+    let ready_file = ready_file.as_deref().or(arguments.ready_file.as_deref());
     let serve = |signals| serve(signals, config?, ready_file, form, is_at_terminal);
     let mut code = exit_code(signals.and_then(serve));
 

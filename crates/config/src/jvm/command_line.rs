@@ -29,7 +29,7 @@ const SERVER_VARIABLES: [&str; 2] = ["SERVER_JVMFLAGS", "JVMFLAGS"];
 
 /// The variables that the scripts of Kafka and Debian pass to a ZooKeeper server. They take no
 /// effect, because they may as well be meant for another program.
-const FOREIGN_VARIABLES: [&str; 6] = [
+pub const FOREIGN_VARIABLES: [&str; 6] = [
     "JAVA_OPTS",
     "KAFKA_HEAP_OPTS",
     "KAFKA_JVM_PERFORMANCE_OPTS",

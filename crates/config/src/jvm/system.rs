@@ -22,6 +22,11 @@ impl SystemProperties {
         self.by_name.insert(name, Setting { key, value: value.into(), origin });
     }
 
+    /// Sets a property, with the key that messages show for it.
+    pub(crate) fn insert(&mut self, name: String, setting: Setting) {
+        self.by_name.insert(name, setting);
+    }
+
     /// Looks up a property by its full name, such as `zookeeper.snapCount`.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&Setting> {

@@ -15,7 +15,8 @@ const CLIENT: &str = "only clients and tools read it";
 
 /// Returns one notice per reason, listing the affected keys, and one warning per unknown key.
 pub fn diagnostics(settings: &Settings, is_member: bool) -> Vec<Notice> {
-    let mut diagnostics = Diagnostics { is_member, ..Diagnostics::default() };
+    let has_overrides = settings.file_entries().any(|it| it.origin == Origin::CommandLine);
+    let mut diagnostics = Diagnostics { is_member, has_overrides, ..Diagnostics::default() };
     for setting in settings.file_entries() {
         match table::find(&setting.key) {
             Some(key) if matches!(key.scope, Scope::File(_)) => {
@@ -44,10 +45,42 @@ pub fn diagnostics(settings: &Settings, is_member: bool) -> Vec<Notice> {
     diagnostics.into_notices()
 }
 
+/// The reason why a known key changes nothing on this server, if that is so.
+pub(crate) fn why_without_effect(key: &Key, is_member: bool) -> Option<&'static str> {
+    match key.support {
+        Support::Implemented => None,
+        Support::Ensemble => (!is_member).then_some(ENSEMBLE),
+        Support::Client => Some(CLIENT),
+        Support::Ignored(reason) | Support::Unsupported(reason) => Some(reason),
+    }
+}
+
+/// Says what to write in place of an unknown key of `zoo.cfg`.
+pub(crate) fn explain_unknown_key(key: &str) -> Option<String> {
+    let hint = if key.starts_with(BYTE_ORDER_MARK) {
+        "the file begins with a byte order mark; save it without".to_owned()
+    } else if key.is_empty() {
+        crate::settings::NO_KEY.to_owned()
+    } else if key.contains('\0') {
+        "the line is in UTF-16, as PowerShell's >> appends it; retype it".to_owned()
+    } else if let Some(rest) = key.strip_prefix("zookeeper.") {
+        format!("in this file the prefix is left out: write {rest}")
+    } else if let Some(id) = misspelled_server_id(key) {
+        format!("this line adds no member; write server.{id}, in lower case")
+    } else if table::find_property(key).is_some() {
+        format!("it works as -D{key} only, not in this file")
+    } else {
+        format!("did you mean {}?", suggest_key(key)?)
+    };
+    Some(hint)
+}
+
 #[derive(Default)]
 struct Diagnostics {
     /// Whether the server is a member of an ensemble.
     is_member: bool,
+    /// Whether the keys of `zoo.cfg` are on the command line.
+    has_overrides: bool,
     by_reason: BTreeMap<&'static str, Vec<String>>,
     unsupported: BTreeMap<&'static str, Vec<String>>,
     mistakes: Vec<Notice>,
@@ -55,49 +88,26 @@ struct Diagnostics {
 
 impl Diagnostics {
     fn check_known(&mut self, key: &Key, written: &str, value: &str) {
-        let reason = match key.support {
-            Support::Implemented => return,
-            Support::Ensemble if self.is_member => return,
-            Support::Ensemble => ENSEMBLE,
-            Support::Client => CLIENT,
-            Support::Unsupported(reason) if !changes_nothing(key, value) => {
-                self.unsupported.entry(reason).or_default().push(written.to_owned());
-                return;
-            }
-            Support::Ignored(reason) | Support::Unsupported(reason) => reason,
+        let Some(reason) = why_without_effect(key, self.is_member) else { return };
+        let keys = match key.support {
+            Support::Unsupported(_) if !changes_nothing(key, value) => &mut self.unsupported,
+            _ => &mut self.by_reason,
         };
-        self.by_reason.entry(reason).or_default().push(written.to_owned());
+        keys.entry(reason).or_default().push(written.to_owned());
     }
 
     /// ZooKeeper silently turns an unknown key into an unused property. Usually the key is
     /// misspelled.
     fn warn_unknown_key(&mut self, key: &str, origin: &Origin) {
-        let hint = if key.starts_with(BYTE_ORDER_MARK) {
-            "the file begins with a byte order mark; save it without".to_owned()
-        } else if key.is_empty() {
-            crate::settings::NO_KEY.to_owned()
-        } else if key.contains('\0') {
-            "the line is in UTF-16, as PowerShell's >> appends it; retype it".to_owned()
-        } else if let Some(rest) = key.strip_prefix("zookeeper.") {
-            format!("in this file the prefix is left out: write {rest}")
-        } else if let Some(id) = misspelled_server_id(key) {
-            format!("this line adds no member; write server.{id}, in lower case")
-        } else if table::find_property(key).is_some() {
-            format!("it works as -D{key} only, not in this file")
-        } else {
-            suggest_key(key)
-                .map_or_else(|| "it is ignored".to_owned(), |near| format!("did you mean {near}?"))
-        };
+        let hint = explain_unknown_key(key).unwrap_or_else(|| "it is ignored".to_owned());
         self.mistakes.push(Notice::warning(format!("{origin}: {key} is not a known key; {hint}")));
     }
 
     fn warn_unknown_property(&mut self, name: &str, origin: &Origin) {
-        let in_file_only =
-            name.strip_prefix("zookeeper.").is_some_and(|key| table::find(key).is_some());
-        let hint = if in_file_only {
-            "it works in zoo.cfg only, without the prefix"
-        } else {
-            "it is ignored"
+        let hint = match name.strip_prefix("zookeeper.").filter(|key| table::find(key).is_some()) {
+            Some(key) if self.has_overrides => &format!("write {key}=VALUE, without -D"),
+            Some(_) => "it works in zoo.cfg only, without the prefix",
+            None => "it is ignored",
         };
         self.mistakes.push(Notice::warning(format!("{origin}: -D{name} has no effect; {hint}")));
     }

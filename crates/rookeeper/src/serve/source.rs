@@ -87,7 +87,8 @@ impl Source {
 
     /// Rejects the arguments that would have no effect.
     fn check_conflicts(&self, line: &CommandLine) -> Result<(), &'static str> {
-        let has_operands = !line.operands.is_empty();
+        // Those of a temporary server are settings.
+        let has_operands = !line.operands.is_empty() && self.temporary_dir.is_none();
         if self.file.is_some() && has_operands {
             return Err("--config takes the place of the operands");
         }
@@ -106,8 +107,8 @@ impl Source {
         if self.listen.is_some() && self.temporary_dir.is_some() {
             return Err("--temporary serves only this machine, and takes no --listen");
         }
-        if self.port.is_some() && self.temporary_dir.is_some() {
-            return Err("--temporary chooses a free port, and takes no --port");
+        if self.port.as_ref().is_some_and(|port| port != "0") && self.temporary_dir.is_some() {
+            return Err("--temporary chooses a free port, and takes no --port but 0");
         }
         Ok(())
     }

@@ -212,6 +212,7 @@ pub(crate) fn start_in_server(
 }
 
 /// Starts the console of `rookeeper ensemble`. It runs in the supervisor, so it outlives any member.
+/// Returns its address.
 pub(crate) fn start_for_ensemble(
     port: u16,
     servers: String,
@@ -219,7 +220,7 @@ pub(crate) fn start_for_ensemble(
     directories: Vec<Directory>,
     has_java_member: bool,
     is_local_only: bool,
-) {
+) -> Option<SocketAddr> {
     let admin_ports = admins.into_iter().filter_map(local_admin_port).collect();
     let report: fn(&io::Error) = |error| eprint_line(&format!("no console: {error}"));
     let ensemble =
@@ -228,8 +229,13 @@ pub(crate) fn start_for_ensemble(
     match bind_embedded(Options { has_own_servers: !has_java_member, ..options }) {
         Ok(console) => {
             outln!("console is at {}", console.url());
+            let address = console.address().ok();
             console.spawn(report);
+            address
         }
-        Err(error) => report(&io::Error::other(error)),
+        Err(error) => {
+            report(&io::Error::other(error));
+            None
+        }
     }
 }

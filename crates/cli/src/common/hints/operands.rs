@@ -43,7 +43,6 @@ fn hint(place: &Place<'_>, words: &[String], position: usize) -> Option<String> 
         "set" if is_number => format!("{quote}, or write --version before a version"),
         "create" | "set" | "job assign" => quote.to_owned(),
         "delete" if is_number => "write --version before a version".to_owned(),
-        "ensemble" if is_number => "write `--servers N`".to_owned(),
         "undo" if !word.starts_with('/') => "write --to before the moment".to_owned(),
         "restore" if !word.ends_with(".cfg") => "write --data-dir before the directory".to_owned(),
         "certs" => "write --member before a server's host, or --client before a name".to_owned(),

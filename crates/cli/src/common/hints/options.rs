@@ -30,6 +30,7 @@ const OF_RELATIVES: &[(&str, &str, &str)] = &[
     ("console", "-p --port", "write `--listen 127.0.0.1:PORT` for the console's port, or `--server HOST:PORT` for the ensemble's"),
     ("ensemble", "-n --size --nodes --members", "write `--servers N`"),
     ("ensemble", "-p", "write --port"),
+    ("ensemble", "-D", "write a key of zoo.cfg as KEY=VALUE, and put other properties into SERVER_JVMFLAGS"),
 ];
 
 /// One of our options, its names in other tools, and the hint in each command that has it.

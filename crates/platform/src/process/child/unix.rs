@@ -7,7 +7,7 @@ use std::os::unix::process::{CommandExt, ExitStatusExt, parent_id};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use rustix::process::{self as system, Pid};
+use rustix::process::{self as system, Pid, WaitId, WaitIdOptions};
 
 use crate::signal::Signal;
 use crate::terminal::Stream;
@@ -149,6 +149,28 @@ impl Guard {
     pub fn send(&self, signal: Signal) {
         // The child may have exited already.
         let _ = system::kill_process(self.pid, to_raw(signal));
+    }
+
+    /// Starts to freeze the child, which must not have been waited for.
+    ///
+    /// # Errors
+    /// Returns an error if the system refuses the signal, and on Windows.
+    pub fn pause(&self) -> io::Result<()> {
+        Ok(system::kill_process(self.pid, system::Signal::STOP)?)
+    }
+
+    /// Lets a paused child continue.
+    pub fn resume(&self) {
+        // The child may have exited already.
+        let _ = system::kill_process(self.pid, system::Signal::CONT);
+    }
+
+    /// True once all threads of the child are frozen, by whichever process.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+        let status = system::waitid(WaitId::Pid(self.pid), options);
+        status.is_ok_and(|status| status.is_some_and(|it| it.stopped()))
     }
 }
 

@@ -63,6 +63,23 @@ pub fn unread_output_bytes(_pipe: &impl Stream) -> u64 {
 pub struct Guard(ProcessHandle);
 
 impl Guard {
+    /// Fails: Windows has no signal that freezes a process.
+    ///
+    /// # Errors
+    /// Always.
+    pub fn pause(&self) -> io::Result<()> {
+        Err(io::Error::new(io::ErrorKind::Unsupported, "Windows cannot pause a process"))
+    }
+
+    /// Does nothing, because no child is paused.
+    pub fn resume(&self) {}
+
+    /// Always false.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        false
+    }
+
     /// Guards a child that was not waited for yet.
     ///
     /// # Errors
