@@ -11,7 +11,12 @@ const HINTS: &[(&str, i32, &str)] = &[
     ("setacl /x hunter2", 2, "`rookeeper shell setAcl "),
     ("ruok", 2, "`rookeeper 4lw ruok`"),
     ("put /x hunter2", 2, "`rookeeper set PATH VALUE`"),
-    ("deleteall /x", 2, "`rookeeper delete PATH`"),
+    ("deleteall /x", 2, "`rookeeper delete -r PATH`"),
+    ("rmr /x", 2, "`rookeeper delete -r PATH`"),
+    ("snapshot save b.db", 2, "`rookeeper backup --config ZOO.CFG ARCHIVE`"),
+    ("snapshot restore b.db", 2, "`rookeeper restore --config ZOO.CFG ARCHIVE`"),
+    ("snapshot status b.db", 2, "`rookeeper restore --check ARCHIVE`"),
+    ("backup save b.db", 2, "the archive is the only operand"),
     ("addauth digest ann:hunter2", 2, "--auth digest:USER:PASSWORD"),
     ("start", 2, "`rookeeper server`"),
     ("members", 2, "`rookeeper cluster list`"),
@@ -49,6 +54,26 @@ const HINTS: &[(&str, i32, &str)] = &[
     ("set /x -y", 2, "put `--` before a value"),
     ("console --port 1", 2, "`--listen 127.0.0.1:PORT`"),
     ("console --listen 1", 2, "an address and a port"),
+    ("set -p /new/a hunter2", 2, "`rookeeper create -p PATH VALUE`"),
+    ("rm -r --dry-run", 2, "`rookeeper ls -R PATH`"),
+    ("delete -rn /x", 2, "`rookeeper ls -R PATH`"),
+    ("cp --dry-run /x /y", 2, "`rookeeper diff SOURCE TARGET`"),
+    ("restore --dry-run a.tar", 2, "`rookeeper restore --check ARCHIVE`"),
+    ("set --dry-run /x hunter2", 2, "has no dry run"),
+    ("status -w", 2, "`rookeeper console` the members"),
+    ("cluster list --watch", 2, "`rookeeper console` the members"),
+    ("tree -w /x", 2, "`rookeeper watch -r PATH`"),
+    ("service list -w", 2, "`rookeeper service watch`"),
+    ("shell ls /app --server $CLOSED", 1, "--server is an option of the shell, so write it before"),
+    ("shell ls /app -server $CLOSED", 1, "--server is an option of the shell"),
+    ("shell get /app --auth=digest:ann:hunter2", 1, "--auth is an option of the shell"),
+    ("shell du /app --json", 2, "--json is an option of the shell"),
+
+    // One word too few.
+    ("doctor", 2, "`rookeeper doctor --config conf/zoo.cfg`"),
+    ("doctor --all", 2, "`rookeeper doctor 2181 rookeeper-data`"),
+    ("recover resync", 2, "for example: `rookeeper recover resync --config conf/zoo.cfg`"),
+    ("cp /x", 2, "for example: `rookeeper cp "),
 
     // One word too many.
     ("create /x hello hunter2", 2, "quote a value that has spaces"),
@@ -70,6 +95,12 @@ const HINTS: &[(&str, i32, &str)] = &[
     // Paths, addresses and units.
     ("get .", 2, "there is no current znode"),
     ("get /x//y", 2, "one slash"),
+    ("ls /config/", 2, "leave out the slash at the end"),
+    ("create /x/ hunter2", 2, "leave out the slash at the end"),
+    ("cp /x /y/", 2, "leave out the slash at the end"),
+    ("lock /x/", 2, "leave out the slash at the end"),
+    ("service list --root /x/", 2, "leave out the slash at the end"),
+    ("bench clear /x/", 2, "leave out the slash at the end"),
     ("get $CLOSED/x", 2, "`--server HOST:PORT`"),
     ("get 'C:/Program Files/Git/x'", 2, "MSYS_NO_PATHCONV=1"),
     ("get /x --server ${CLOSED#*:}", 2, "a port needs its host"),
@@ -123,9 +154,40 @@ fn a_refusal_of_the_server_says_what_to_type() {
         assert!(!output.stderr.contains("hunter2"), "{}", output.stderr);
     }
     here.expect("rookeeper shell -e <<< $'addauth ann hunter2\\nls /'", 1, "`addauth digest USER:");
+    here.expect("rookeeper shell du /zookeeper/", 1, "leave out the slash at the end");
     here.expect("rookeeper shell cat /", 127, "Did you mean `get`?");
     here.expect("rookeeper create /zookeeper x", 1, "`rookeeper set` changes its data");
     here.expect("rookeeper ls '/zoo*'", 1, "`rookeeper find PATH PATTERN`");
+}
+
+#[test]
+fn the_commands_in_the_hints_do_what_was_meant() {
+    let here = Workspace::new();
+    here.stdout("rookeeper create -p /new/a v; rookeeper create -p /other/a w");
+    assert_eq!(here.stdout("rookeeper ls -R /new"), "/new\n/new/a\n");
+    assert!(here.run("rookeeper diff /new /other", 1).stdout.contains("/a"));
+
+    here.stdout("rookeeper backup --config zoo.cfg b.db; rookeeper restore --check b.db");
+    here.stdout("rookeeper delete -r /new");
+    here.expect("rookeeper stat /new", 1, "/new");
+
+    // The value only looks like an option of the shell.
+    here.stdout("rookeeper shell set -- /other/a --server");
+    assert_eq!(here.stdout("rookeeper get /other/a"), "--server");
+}
+
+#[test]
+fn each_command_of_the_shell_is_a_subcommand_or_gets_a_hint() {
+    let here = Workspace::without_server();
+    for command in cli::shell::all_commands() {
+        let usage = command.usage();
+        let name = usage.split(' ').next().unwrap();
+        let output = here.command(&format!("rookeeper {name} --help")).output().unwrap();
+
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let has_hint = stderr.contains("tip: ") && !stderr.contains("lists the commands");
+        assert!(name == "help" || output.status.success() || has_hint, "{name}: {stderr}");
+    }
 }
 
 #[test]

@@ -107,7 +107,8 @@ pub(crate) async fn open_session(options: &ConnectionOptions) -> CommandResult<C
     Ok(client)
 }
 
-pub(crate) fn parse_path(text: &str) -> Result<String, String> {
+/// Parses the path of a znode. The error says what to type.
+pub fn parse_path(text: &str) -> Result<String, String> {
     match (validate_path(text), values::for_path(text)) {
         (Ok(()), _) => Ok(text.to_owned()),
         (Err(error), Some(hint)) => Err(format!("{error}; {hint}")),

@@ -25,6 +25,17 @@ const USAGE: &str = "USAGE: SnapshotFormatter [-d|-json] snapshot_file
        -d dump the data for each znode
        -json dump znode info in json format";
 
+/// The subcommands of `etcdctl snapshot` and `consul snapshot`, and what does their work here.
+const OF_RELATIVES: [(&[&str], &str); 3] = [
+    (
+        &["save", "create", "take", "backup"],
+        "`rookeeper backup --config ZOO.CFG ARCHIVE` saves a server's data; for a plain `rookeeper \
+         server`, write `--data-dir rookeeper-data` in place of --config",
+    ),
+    (&["restore", "load"], "`rookeeper restore --config ZOO.CFG ARCHIVE` restores a backup"),
+    (&["status", "inspect", "verify"], "`rookeeper restore --check ARCHIVE` verifies a backup"),
+];
+
 /// Loads a snapshot. Returns the tree and the zxid in the file name.
 fn load(path: &str) -> CommandResult<(Tree, Zxid)> {
     let snapshot = identify_snapshot(Path::new(path)).map_err(CommandError::usage)?;
@@ -77,11 +88,26 @@ impl Snapshot {
     }
 }
 
+/// Fails with a hint if the first word is a subcommand of another tool, and no file.
+fn check_guess(arguments: &[String]) -> CommandResult {
+    let Some(word) = arguments.first().filter(|word| !Path::new(word).exists()) else {
+        return Ok(());
+    };
+    match OF_RELATIVES.iter().find(|(names, _)| names.contains(&word.as_str())) {
+        Some((_, hint)) => {
+            Err(CommandError::usage("this command only prints a snapshot file").advise(hint))
+        }
+        None => Ok(()),
+    }
+}
+
 /// Prints the znodes and sessions in a snapshot.
 ///
 /// # Errors
 /// Returns an error if the arguments are invalid or the snapshot cannot be loaded.
 fn show(arguments: &[String]) -> CommandResult {
+    check_guess(arguments)?;
+
     let is_given = |option: &str| arguments.iter().any(|argument| argument == option);
     let mut files =
         arguments.iter().filter(|argument| !["-d", "-json"].contains(&argument.as_str()));

@@ -5,6 +5,8 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
+use command::{CommandError, CommandResult};
+
 use crate::common::connection::ConnectionOptions;
 use crate::common::session::SESSION_TIMEOUT;
 use crate::shell::commands;
@@ -66,6 +68,41 @@ impl Invocation {
     /// True if the banner and watch events are suppressed.
     pub(crate) fn is_brief(&self) -> bool {
         self.prints_json || self.command.first().is_some_and(|name| commands::is_extension(name))
+    }
+
+    /// Rejects an option of the shell that follows the command. The shell would first connect to
+    /// another server than the user means, and report that one's trouble.
+    pub(crate) fn check_option_order(&self) -> CommandResult {
+        let Some(command) = self.command.first().and_then(|name| commands::find(name)) else {
+            return Ok(());
+        };
+        if command.options.parse(&self.command).is_ok() {
+            return Ok(());
+        }
+
+        let shell = <Invocation as clap::Args>::augment_args(clap::Command::new(""));
+        let find_own = |word: &String| {
+            let name = word.split('=').next()?;
+            let name = APACHE_OPTIONS.iter().find(|it| it.0 == name).map_or(name, |it| it.1);
+            let long = name.strip_prefix("--")?.trim_end_matches("-ms");
+            shell.get_arguments().filter_map(clap::Arg::get_long).find(|it| *it == long)
+        };
+        let is_of_command = |word: &&String| {
+            command.options.all.iter().any(|it| word.strip_prefix('-') == Some(it.name))
+        };
+        let words = self.command.iter().take_while(|word| *word != "--");
+        let Some(long) = words.filter(|word| !is_of_command(word)).find_map(find_own) else {
+            return Ok(());
+        };
+
+        let text = format!(
+            "--{long} is an option of the shell, so write it before the command: \
+             `rookeeper shell [OPTIONS] {} ...`",
+            self.command[0]
+        );
+        // Apache's shell exits with 1 after an unknown option.
+        let exit_code = if command.is_extension { CommandError::USAGE } else { 1 };
+        Err(CommandError::new(text).with_exit_code(exit_code))
     }
 
     /// True if every failure sets the exit code, even one after which Apache's shell exits with 0.

@@ -104,7 +104,8 @@ impl Shell {
     fn run(invocation: Invocation) -> u8 {
         let is_strict = invocation.is_strict();
         on_closed_output(if is_strict { ClosedOutput::Fail } else { ClosedOutput::Continue });
-        let mut shell = match Shell::new(invocation) {
+        let mut shell = match invocation.check_option_order().and_then(|()| Shell::new(invocation))
+        {
             Ok(shell) => shell,
             Err(error) => {
                 eprint_line(&error.text);

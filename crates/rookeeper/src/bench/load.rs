@@ -71,7 +71,7 @@ pub(crate) struct Load {
 
     /// Use a subtree created by `fill`, and keep it. The key count and shape are read from the
     /// subtree.
-    #[arg(long, value_name = "PATH")]
+    #[arg(long, value_name = "PATH", value_parser = cli::common::session::parse_path)]
     at: Option<String>,
     /// Keep the subtree after the run, and print its path.
     #[arg(long)]
@@ -180,6 +180,7 @@ pub(crate) struct Clear {
     #[command(flatten)]
     pub(super) servers: Servers,
     /// Root path of the subtree to delete.
+    #[arg(value_parser = cli::common::session::parse_path)]
     path: String,
 }
 

@@ -129,7 +129,7 @@ pub(crate) struct Watches {
     #[arg(long, default_value_t = 1000)]
     count: u32,
     /// Watch the znodes of a subtree created by `fill`, and keep the subtree.
-    #[arg(long, value_name = "PATH", conflicts_with = "missing")]
+    #[arg(long, value_name = "PATH", value_parser = cli::common::session::parse_path, conflicts_with = "missing")]
     at: Option<String>,
     /// Number of sessions that hold the watches.
     #[arg(long, default_value_t = 1)]

@@ -19,9 +19,15 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command};
 
 /// A command, and the hint for a required argument that it lacks.
-const FOR_MISSING_ARGUMENT: [(&str, &str); 3] = [
+const FOR_MISSING_ARGUMENT: [(&str, &str); 4] = [
     ("member list", "`rookeeper cluster list` lists the members of the ensemble"),
     ("backup", "a plain `rookeeper server` has its data in `--data-dir rookeeper-data`"),
+    (
+        "doctor",
+        "name the server's file, as in `rookeeper doctor --config conf/zoo.cfg`; a plain `rookeeper \
+         server` has none, so write `rookeeper doctor 2181 rookeeper-data`; `rookeeper status` \
+         checks a running ensemble",
+    ),
     ("undo", "`rookeeper history PATH` lists the changes, and prints the command to undo one"),
 ];
 
@@ -87,7 +93,7 @@ pub fn add(
         ErrorKind::UnknownArgument if rejected.starts_with('-') => {
             let place = place_before(words.iter().position(|word| word.starts_with(&rejected)));
             let has_similar = error.get(ContextKind::SuggestedArg).is_some();
-            options::hint(&place, &rejected, &words)
+            options::hint(binary, &place, &rejected, &words)
                 .map(|tip| vec![tip])
                 .or_else(|| (!has_similar).then(|| Vec::from_iter(options::hint_for_dash(&place))))
         }
@@ -99,9 +105,7 @@ pub fn add(
             position.map(|it| operands::hints(&place_before(position), &words, it))
         }
         ErrorKind::MissingRequiredArgument => {
-            let name = place_before(None).name;
-            let row = FOR_MISSING_ARGUMENT.iter().find(|(command, _)| *command == name);
-            row.map(|(_, tip)| vec![(*tip).to_owned()])
+            hint_for_missing_argument(&place_before(None)).map(|it| vec![it])
         }
         ErrorKind::ValueValidation => {
             hint_for_value(&place_before(None), &rejected).map(|it| vec![it])
@@ -123,6 +127,19 @@ pub fn add(
         }
     }
     error
+}
+
+/// Without a row for the command, the hint is the first example in its help.
+fn hint_for_missing_argument(place: &Place<'_>) -> Option<String> {
+    if let Some((_, tip)) = FOR_MISSING_ARGUMENT.iter().find(|row| row.0 == place.name) {
+        return Some((*tip).to_owned());
+    }
+
+    let help = place.command.get_after_help().or(place.command.get_long_about())?.to_string();
+    let start = format!("rookeeper {} ", place.name);
+    let mut lines = help.lines().map(|line| line.trim().trim_start_matches("Example: "));
+    let example = lines.find(|line| line.starts_with(&start) && !line.ends_with('\\'))?;
+    Some(format!("for example: `{example}`"))
 }
 
 /// Returns the hint for an invalid value of `argument`, which is written as in the usage.

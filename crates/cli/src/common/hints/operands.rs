@@ -44,6 +44,10 @@ fn hint(place: &Place<'_>, words: &[String], position: usize) -> Option<String> 
         "create" | "set" | "job assign" => quote.to_owned(),
         "delete" if is_number => "write --version before a version".to_owned(),
         "undo" if !word.starts_with('/') => "write --to before the moment".to_owned(),
+        "backup" if before.iter().any(|word| is_one_of(word, "save create")) => {
+            "the archive is the only operand: `rookeeper backup --config ZOO.CFG ARCHIVE`"
+                .to_owned()
+        }
         "restore" if !word.ends_with(".cfg") => "write --data-dir before the directory".to_owned(),
         "certs" => "write --member before a server's host, or --client before a name".to_owned(),
         "watch" if before.iter().any(|word| word == "--") => {

@@ -4,6 +4,12 @@ use clap::Command;
 
 use super::{Place, is_one_of};
 
+const LIVE_VIEWS: &str = "this command prints once; `rookeeper top` shows the clients live, and \
+    `rookeeper console` the members";
+
+/// The options with which other tools keep printing.
+const WATCH: &str = "-w --watch -f --follow";
+
 /// Some commands, options that their relatives have, and the hint.
 #[rustfmt::skip]
 const OF_RELATIVES: &[(&str, &str, &str)] = &[
@@ -12,12 +18,18 @@ const OF_RELATIVES: &[(&str, &str, &str)] = &[
     ("create", "-c", "write --container"),
     ("create", "-t --lease", "write --ttl, which takes seconds or a unit, as in `--ttl 500ms`"),
     ("create set", "-f --file", "the value is read from standard input if you omit it: append `< FILE`"),
+    ("set", "-p --parents -c --create --upsert", "`rookeeper create -p PATH VALUE` creates a znode and its parents; set changes one that exists"),
     ("get ls set", "-s --stat", "`rookeeper stat PATH` prints the metadata, and --json includes it"),
-    ("get ls stat", "-w --watch -f --follow", "`rookeeper watch PATH` prints each change"),
+    ("get ls stat", WATCH, "`rookeeper watch PATH` prints each change"),
+    ("tree du find", WATCH, "`rookeeper watch -r PATH` prints each change in a subtree"),
+    ("status sessions", WATCH, LIVE_VIEWS),
     ("get", "-r -R --recursive --prefix", "`rookeeper ls -R PATH` lists a subtree, and `rookeeper export PATH` prints its data"),
     ("delete watch", "--prefix", "-r includes the subtree"),
     ("ls", "-l -a", "`rookeeper du PATH` shows the size of each child, and `rookeeper stat PATH` the metadata of one"),
     ("delete", "-f --force", "leave it out: delete never asks, and exits with 1 if the znode does not exist"),
+    ("delete", "--dry-run -n -i --interactive", "`rookeeper ls -R PATH` lists what -r would delete, and changes nothing"),
+    ("cp mv", "--dry-run -n", "`rookeeper ls -R SOURCE` lists what it would take, and `rookeeper diff SOURCE TARGET` what differs in a target that exists"),
+    ("restore", "--dry-run -n", "`rookeeper restore --check ARCHIVE` verifies an archive, and changes nothing"),
     ("cp mv diff export import", "-r -R -a --recursive", "leave it out: this command always takes the whole subtree"),
     ("export", "-o --output", "the file follows the path: `rookeeper export PATH FILE`"),
     ("du", "-s --summarize --max-depth -L", "--depth sets the levels, and the last row is the total"),
@@ -47,7 +59,12 @@ const SYNONYMS: &[(&str, &str, &str)] = &[
 const FREE_TEXT: &str = "VALUE ITEMS DATA WORK";
 
 /// Returns the hint for `typed`, which is no option of `place`.
-pub(super) fn hint(place: &Place<'_>, typed: &str, words: &[String]) -> Option<String> {
+pub(super) fn hint(
+    binary: &Command,
+    place: &Place<'_>,
+    typed: &str,
+    words: &[String],
+) -> Option<String> {
     // Clap reads `-server` as six short options, and reports the first unknown one.
     let options = words.iter().take_while(|word| *word != "--");
     let names = options.filter_map(|word| word.strip_prefix('-')?.split('=').next());
@@ -73,8 +90,27 @@ pub(super) fn hint(place: &Place<'_>, typed: &str, words: &[String]) -> Option<S
         .filter(|row| is_one_of(&place.name, row.0))
         .chain(SYNONYMS.iter().filter(|row| place.find_option(row.0).is_some()));
     let hint = rows.find(|row| is_one_of(typed, row.1)).map(|row| row.2);
-    let without_json = (typed == "--json").then_some("leave it out: this command has no JSON");
-    hint.or(without_json).map(str::to_owned)
+    hint.map(str::to_owned).or_else(|| hint_for_missing_feature(binary, place, typed))
+}
+
+/// Returns the hint for an option that many tools have, in a command without a row for it.
+fn hint_for_missing_feature(binary: &Command, place: &Place<'_>, typed: &str) -> Option<String> {
+    if is_one_of(typed, WATCH) {
+        let (family, action) = place.name.split_once(' ')?;
+        if !is_one_of(action, "list get resolve pick") {
+            return None;
+        }
+        return Some(match binary.find_subcommand(family)?.find_subcommand("watch") {
+            Some(_) => format!("`rookeeper {family} watch` in its place prints each change"),
+            None => LIVE_VIEWS.to_owned(),
+        });
+    }
+
+    match typed {
+        "--json" => Some("leave it out: this command has no JSON".to_owned()),
+        "--dry-run" => Some("this command has no dry run; nothing was done".to_owned()),
+        _ => None,
+    }
 }
 
 /// Returns the hint for a word that looks like an option, if it may be meant as a value.

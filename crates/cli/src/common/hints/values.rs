@@ -7,6 +7,9 @@ use rookeeper_client::Server;
 pub(crate) const REJECTED_CREDENTIALS: &str = "the server rejected the credentials; \
     a password needs the scheme digest, as in --auth digest:USER:PASSWORD";
 
+/// File systems accept that slash, and a shell's completion adds it.
+pub(crate) const TRAILING_SLASH: &str = "leave out the slash at the end";
+
 /// The default ports that are not for clients.
 const OTHER_PORTS: [(u16, &str); 5] =
     [(2888, "quorum"), (3888, "election"), (7000, "metrics"), (8080, "admin"), (8180, "console")];
@@ -23,6 +26,8 @@ pub(crate) fn for_path(text: &str) -> Option<&'static str> {
         Some("there is no current znode, so write the whole path; the root is /")
     } else if text.contains("//") {
         Some("write one slash between two names")
+    } else if text.len() > 1 && text.starts_with('/') && text.ends_with('/') {
+        Some(TRAILING_SLASH)
     } else {
         None
     }

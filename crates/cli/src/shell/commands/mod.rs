@@ -15,7 +15,9 @@ mod writing;
 use command::options::{OptionSpec, Options, ParsedArgs};
 use command::{CommandError, CommandResult, eprint_line};
 use formats::secrets::HIDDEN;
+use rookeeper_client::PathError;
 
+use crate::common::hints::values::TRAILING_SLASH;
 use crate::shell::Shell;
 
 /// The exit code for an unknown command, as in POSIX shells.
@@ -231,7 +233,12 @@ fn dispatch(shell: &mut Shell, name: &str, words: &[String]) -> CommandResult {
         eprint_line(&format!("warning: {name} ignores the extra words `{extra}`; {advice}"));
     }
 
+    // Scripts compare stderr with that of Apache's shell.
+    let takes_hints = command.is_extension || shell.is_interactive || shell.is_strict();
     (command.run)(shell, &args).map_err(|error| match command.name {
+        _ if takes_hints && error.text.ends_with(&PathError::TrailingSlash.to_string()) => {
+            error.advise(TRAILING_SLASH)
+        }
         "create" if args.has("c") => error.requiring("a container", "3.5"),
         "config" if error.code == Some(rookeeper_client::ErrorCode::NoNode) => {
             error.advise("config needs ZooKeeper 3.5 or later")
