@@ -107,7 +107,7 @@ impl OwnCells {
         let errors = (1..ERROR_CODES).filter_map(|index| {
             let error = ErrorCode::from_code(-i32::try_from(index).ok()?)?;
             // The variant's name is part of the client's public API, so it never changes.
-            Some(([format!("{error:?}")], counter(all, |it| &it.errors[index])))
+            Some(([error.word().into()], counter(all, |it| &it.errors[index])))
         });
         let refusals = Refusal::ALL
             .iter()

@@ -54,10 +54,10 @@ mod sessions;
 pub use client::{
     Admission, Backpressure, ClientConnection, ClientError, ClientInput, ClientWrite, Completion,
     ConnectionEvent, ConnectionHost, ConnectionState, DirectReads, ForcedClose, Handshake,
-    KeeperOffer, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, ListMonitor, Load, LoadLimits,
-    Monitor, OUTPUT_SHARE_BYTES_MAX, Pause, Polled, ReadContext, ReadGate, RejectedReconfig,
-    ReplyTail, SaslExchange, SaslStep, Sink, SlowRequest, Step, WideReplies, WordMatch,
-    WrongProtocol, read,
+    KeeperOffer, LARGE_REQUEST_BYTES, LimitEvent, LimitHost, LimitRefusal, ListMonitor, Load,
+    LoadLimits, Monitor, OUTPUT_SHARE_BYTES_MAX, Pause, Polled, Query, ReadContext, ReadGate,
+    RejectedReconfig, ReplyTail, RestoredWatch, SaslExchange, SaslStep, Sink, SlowRequest, Step,
+    WatchType, WideReplies, WithheldEvent, WordMatch, WrongProtocol, read, restored_watches,
 };
 pub use fair_queue::{FairQueue, Ticket};
 pub use limits::{ActiveRule, LimitKind, LimitRule, LimitScope, LimitTable};

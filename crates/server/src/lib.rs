@@ -16,6 +16,7 @@
 //! - `driver/`: the combining lock and its queues.
 //! - `http/`: the ports for `httpd`, which are served on a thread of their own.
 //! - `audit/`: the audit log and its thread.
+//! - `trace/`: what operators see with `rookeeper trace`, and the trials of ACLs.
 //! - `net/`: every connection's `Transport` and `SendBuffer`, and the `Services` that they share.
 //! - `net/tls/`: encryption, and handshakes, which run on blocking threads.
 //! - `memory/`: the memory limit, and each queue's share of it.
@@ -36,6 +37,8 @@ mod driver;
 mod http;
 
 mod audit;
+mod trace;
+
 mod net;
 
 mod clock;

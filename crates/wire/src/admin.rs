@@ -1,5 +1,6 @@
-//! The bodies of [`OpCode::Admin`](crate::OpCode::Admin), with which an operator lists and closes
-//! sessions, and switches their passwords. They are an extension of the client protocol (C-195).
+//! The bodies of [`OpCode::Admin`](crate::OpCode::Admin), with which an operator lists, traces and
+//! closes sessions, and switches their passwords. They are an extension of the client protocol
+//! (C-195).
 //!
 //! Members of different releases answer the same client, so a released record never changes. A new
 //! field needs a new request.
@@ -9,6 +10,7 @@ use alloc::vec::Vec;
 use base::{ServerId, SessionId};
 
 use crate::jute::{DecodeError, Reader, Record, Text};
+use crate::trace::TraceFilter;
 
 /// The `cxid` of a closeSession transaction that an operator has asked for. An expiry has 0, and no
 /// client uses this xid.
@@ -41,6 +43,29 @@ tagged_records! {
         6 => SwitchPasswords {
             /// False for Java's.
             is_secret: bool,
+        }
+        /// Closes a session's connection, and keeps the session. Fails with NONODE unless this
+        /// server has that connection. The reply is empty.
+        7 => DisconnectSession {
+            /// The session id.
+            session: SessionId,
+        }
+        /// Asks for a vector of [`ErrorCount`]s, for the sessions of one [`SessionPage`].
+        8 => CountErrors {
+            /// The sessions.
+            sessions: Vec<SessionId>,
+        }
+        /// Starts a trace for the asking session, in place of any that it has. The reply is empty.
+        /// Fails with QUOTAEXCEEDED if the server has too many traces.
+        9 => StartTrace {
+            /// What to record.
+            filter: TraceFilter,
+        }
+        /// Asks for a [`TracePage`](crate::trace::TracePage). Fails with NONODE if the asking
+        /// session has no trace, as after a long time without this request.
+        10 => PollTrace {
+            /// The `next` of the last page that has arrived, or 0. The server frees that page.
+            cursor: i64,
         }
     }
 }
@@ -105,6 +130,16 @@ records! {
         pub ephemerals: Vec<Text<'a>>,
         /// The paths of its watches on this server.
         pub watches: Vec<Text<'a>>,
+    }
+
+    /// How often a session's connection has had one error.
+    pub struct ErrorCount {
+        /// The session id.
+        pub session: SessionId,
+        /// The error code.
+        pub code: i32,
+        /// The replies with that code. A withheld watch event counts as NOAUTH.
+        pub count: i64,
     }
 
     /// How far a switch of the session passwords has come.

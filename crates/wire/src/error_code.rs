@@ -35,6 +35,14 @@ macro_rules! codes {
                     $(ErrorCode::$name => $text,)*
                 }
             }
+
+            /// The name as one word, such as `NotEmpty`.
+            #[must_use]
+            pub const fn word(self) -> &'static str {
+                match self {
+                    $(ErrorCode::$name => stringify!($name),)*
+                }
+            }
         }
     };
 }

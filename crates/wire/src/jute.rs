@@ -251,6 +251,17 @@ impl<'a> Record<'a> for Text<'a> {
     }
 }
 
+/// A string in a record that outlives its input.
+impl Record<'_> for String {
+    fn read(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Text::read(input).map(Cow::into_owned)
+    }
+
+    fn write(&self, out: &mut Vec<u8>) {
+        Some(self.as_bytes()).write(out);
+    }
+}
+
 /// A vector; a null one reads as empty. Where the difference matters the field is `Option<Vec<_>>`.
 impl<'a, R: Record<'a>> Record<'a> for Vec<R> {
     fn read(input: &mut Reader<'a>) -> Result<Self, DecodeError> {

@@ -10,7 +10,7 @@
 //! - `op`, `error_code`, `acl`, `stat`, `path`, `password`: the values in those messages.
 //! - `txn`: transactions, as the log and proposals hold them.
 //! - `election`, `quorum`, `quorum_auth`, `admission`: the messages between servers.
-//! - `admin`, `counter`, `lease`, `lifetime`, `secret`: Rookeeper's extensions.
+//! - `admin`, `counter`, `lease`, `lifetime`, `secret`, `trace`: Rookeeper's extensions.
 //! - `keeper/`: ClickHouse Keeper's extensions.
 //! - `legacy`: what ZooKeeper 3.4 knows of the protocol.
 #![no_std]
@@ -43,6 +43,7 @@ mod request;
 mod response;
 mod secret;
 mod stat;
+pub mod trace;
 mod txn;
 mod watch;
 

@@ -117,6 +117,13 @@ pub fn split(path: &str) -> Option<(&str, &str)> {
     }
 }
 
+/// True if `path` is `root` or one of its descendants.
+#[must_use]
+pub fn is_within(path: &str, root: &str) -> bool {
+    let rest = path.strip_prefix(root.trim_end_matches('/'));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
 /// The path at the start of most request and transaction bodies. It is not validated, so use it
 /// only for metrics and prefetching.
 #[must_use]

@@ -53,15 +53,18 @@ pub use host::{
 };
 pub use keeper::{KeeperOffer, WideReplies};
 pub use large_list::ListMonitor;
-pub use limited::{LimitEvent, LimitHost};
+pub use limited::{LimitEvent, LimitHost, LimitRefusal};
 pub use pause::{Pause, Polled, Step};
 pub(crate) use queue::{ClientRequest, KeptWrite, PendingRequest, RequestMeta, Totals};
-pub use read::{ReadContext, read};
-pub(crate) use reply::{error_of, refused_multi, write_outcome};
+pub use read::{ReadContext, RestoredWatch, WatchType, read, restored_watches};
+pub(crate) use reply::{error_of, multi_error_of, refused_multi, write_outcome};
 pub use reply_tail::ReplyTail;
 pub use reservation::OUTPUT_SHARE_BYTES_MAX;
 pub use session::Handshake;
-pub use sink::{Admission, ClientWrite, Completion, ForcedClose, Monitor, RejectedReconfig, Sink};
+pub use sink::{
+    Admission, ClientWrite, Completion, ForcedClose, Monitor, Query, RejectedReconfig, Sink,
+    WithheldEvent,
+};
 pub(crate) use slow::first_path;
 pub use slow::{LARGE_REQUEST_BYTES, SlowRequest};
 pub use state::ConnectionState;

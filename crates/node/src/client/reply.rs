@@ -46,6 +46,14 @@ pub(crate) fn error_of(outcome: &Outcome<'_>) -> i32 {
     }
 }
 
+/// The error code of the operation that has made a multi fail. Those before it have the code 0.
+#[inline]
+pub(crate) fn multi_error_of(outcome: &Outcome<'_>) -> Option<i32> {
+    let Outcome::Multi(parts) = outcome else { return None };
+    let Some(Outcome::Failed(_)) = parts.last() else { return None };
+    parts.iter().map(error_of).find(|code| *code != 0)
+}
+
 impl PendingRequest {
     /// Makes the outcome of each create2 in this write carry its stat, although it was logged as a
     /// create (C-221).

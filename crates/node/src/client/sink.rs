@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use base::{ServerId, SessionId, Zxid};
-use tree::{Change, ConnId, Outcome, SessionTracker, Tree};
+use tree::{AclList, Change, ConnId, Outcome, SessionTracker, Tree};
 use wire::admin::AdminRequest;
 use wire::{ErrorCode, EventType, Id, LogEntry, OpCode, ReconfigRequest, TxnHeader, WriteRequest};
 use zab::MemberAddress;
@@ -58,6 +58,30 @@ pub struct ForcedClose<'a> {
     pub is_local: bool,
     /// Whether the request was accepted.
     pub result: Result<(), ErrorCode>,
+}
+
+/// A query of a client that may list sessions.
+#[derive(Clone, Copy)]
+pub struct Query<'a> {
+    /// The request.
+    pub request: &'a AdminRequest,
+    /// The session of the client that asks.
+    pub session: SessionId,
+    /// The identities of its connection.
+    pub identities: &'a Arc<[Id<'static>]>,
+    /// What it may see of paths.
+    pub visibility: Visibility<'a>,
+}
+
+/// A watch event that is dropped, because its client may not read the znode.
+#[derive(Clone, Copy)]
+pub struct WithheldEvent<'a> {
+    /// The type of the event.
+    pub event: EventType,
+    /// Its path.
+    pub path: &'a str,
+    /// The ACL of that znode.
+    pub acl: &'a AclList,
 }
 
 /// A `reconfig` request that the primary rejects.
@@ -133,6 +157,9 @@ pub trait Monitor {
     /// Called for each request to close another session, also if it is refused.
     fn on_forced_close(&mut self, _conn: ConnId, _close: &ForcedClose<'_>) {}
 
+    /// Called before the connection `target` is closed at the request of the connection `by`.
+    fn on_forced_disconnect(&mut self, _by: ConnId, _target: ConnId) {}
+
     /// Returns the body of the reply to an authorized query, in bounded time. `local` has the
     /// sessions that the tree lacks.
     ///
@@ -140,16 +167,18 @@ pub trait Monitor {
     /// Returns the error code of the reply.
     fn answer_query(
         &mut self,
-        _query: &AdminRequest,
+        _query: Query<'_>,
         _replica: &Replica,
         _local: &SessionTracker,
-        _visibility: Visibility<'_>,
     ) -> Result<Vec<u8>, ErrorCode> {
         Err(ErrorCode::Unimplemented)
     }
 
     /// Called after a reply has been appended.
     fn on_completed(&mut self, _conn: ConnId, _answered: Completion) {}
+
+    /// Called for a multi that has failed with this code. The header of its reply has no error.
+    fn on_multi_failed(&mut self, _conn: ConnId, _code: i32) {}
 
     /// Called for an answered request that may have been slow.
     fn on_slow_request(&mut self, _conn: ConnId, _request: &SlowRequest<'_>) {}
@@ -185,6 +214,9 @@ pub trait Monitor {
 
     /// Called with the number of watches that one event has triggered.
     fn on_watches_fired(&mut self, _event: EventType, _watches: usize) {}
+
+    /// Called in place of appending an event. A one-shot watch is used up all the same.
+    fn on_event_withheld(&mut self, _conn: ConnId, _withheld: WithheldEvent<'_>) {}
 
     /// Called when a write to this path is rejected by a hard quota.
     fn on_quota_exceeded(&mut self, _path: &str) {}

@@ -1,4 +1,5 @@
-//! An operator's requests to list and close sessions (C-195), and to switch their passwords.
+//! An operator's requests to list, trace and close sessions (C-195), and to switch their
+//! passwords.
 //!
 //! # Invariants
 //! - Only the identities of the connection decide about access. `skipACL` grants nothing.
@@ -8,11 +9,12 @@ use alloc::vec::Vec;
 
 use base::SessionId;
 use bytes::Bytes;
+use tree::ConnId;
 use wire::admin::{AdminRequest, OPERATOR_CXID};
 use wire::{DecodeError, ErrorCode, OpCode, Reader, Record};
 
 use super::{Context, ServerCore};
-use crate::client::{ClientRequest, ForcedClose, PendingRequest};
+use crate::client::{ClientRequest, ForcedClose, PendingRequest, Query};
 use crate::primary::Caller;
 use crate::replication::{ForwardedRequest, PeerMessage, Role};
 use crate::settings::SessionAccess;
@@ -50,11 +52,17 @@ impl ServerCore {
                 self.switch_passwords(cx, is_secret).write(&mut body);
                 return Ok(body);
             }
-            Ok(AdminRequest::SwitchPasswords { .. }) => return Err(ErrorCode::NoAuth),
+            Ok(AdminRequest::DisconnectSession { session }) if access == SessionAccess::Close => {
+                return self.force_disconnect(cx, request.conn, session).map(|()| Vec::new());
+            }
+            Ok(AdminRequest::SwitchPasswords { .. } | AdminRequest::DisconnectSession { .. }) => {
+                return Err(ErrorCode::NoAuth);
+            }
             _ if access == SessionAccess::None => return Err(ErrorCode::NoAuth),
-            Ok(query) => {
+            Ok(request) => {
                 let visibility = Visibility::new(&self.settings, identities);
-                return cx.sink.answer_query(&query, cx.replica, self.sessions.local(), visibility);
+                let query = Query { request: &request, session, identities, visibility };
+                return cx.sink.answer_query(query, cx.replica, self.sessions.local());
             }
             Err(DecodeError::Unknown { .. }) => return Err(ErrorCode::Unimplemented),
             Err(_) => return Err(ErrorCode::MarshallingError),
@@ -70,6 +78,23 @@ impl ServerCore {
         let close = ForcedClose { session, identities, target, is_local, result };
         cx.sink.on_forced_close(request.conn, &close);
         result.map(|()| Vec::new())
+    }
+
+    /// Closes the connection of a session, which its client can then resume.
+    fn force_disconnect(
+        &mut self,
+        cx: &mut Context<'_>,
+        by: ConnId,
+        session: SessionId,
+    ) -> Result<(), ErrorCode> {
+        let target = self.connections.serving(session).ok_or(ErrorCode::NoNode)?;
+        if target == by {
+            return Err(ErrorCode::BadArguments);
+        }
+
+        cx.sink.on_forced_disconnect(by, target);
+        self.close_connection(cx, target);
+        Ok(())
     }
 
     fn force_close(&mut self, cx: &mut Context<'_>, session: SessionId) -> Result<(), ErrorCode> {

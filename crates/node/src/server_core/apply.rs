@@ -7,7 +7,10 @@ use tree::{AclCache, Change, ConnId, Outcome, Rules, Tree, TtlChanges, Watches, 
 use wire::{ErrorCode, EventType, LogEntry, OpCode, Perms, WatcherEvent};
 
 use super::{ApplyContext, Context, ServerCore};
-use crate::client::{Connections, Sink, SlowRequest, error_of, first_path, write_outcome};
+use crate::client::{
+    Connections, Sink, SlowRequest, WithheldEvent, error_of, first_path, multi_error_of,
+    write_outcome,
+};
 use crate::replica::Replica;
 use crate::replication::{ApplyStep, RestoreOutcome, Role, SyncWaiter};
 use crate::sessions::is_move;
@@ -56,8 +59,12 @@ impl Notifier<'_> {
             };
 
             let notification = WatcherEvent::new(event, path);
-            for conn in watchers.iter().copied().filter(|conn| is_open || may_read(*conn)) {
-                sink.append(conn, &mut |out| notification.write_framed(zxid, out));
+            for &conn in watchers {
+                if is_open || may_read(conn) {
+                    sink.append(conn, &mut |out| notification.write_framed(zxid, out));
+                } else {
+                    sink.on_event_withheld(conn, WithheldEvent { event, path, acl });
+                }
             }
 
             sink.on_watches_fired(event, watchers.len());
@@ -287,6 +294,10 @@ impl ServerCore {
             return self.establish(cx, conn);
         }
 
+        // The reply to one of Keeper's single writes has its error in the header.
+        if let Some(code) = multi_error_of(outcome).filter(|_| meta.op.is_multi()) {
+            cx.sink.on_multi_failed(conn, code);
+        }
         if let Some(slow) = SlowRequest::check(&meta, 0, &self.settings, cx.now) {
             let path = first_path(&entry.txn);
             cx.sink.on_slow_request(conn, &SlowRequest { path, zxid: Some(zxid), ..slow });

@@ -193,7 +193,10 @@ impl ServerCore {
         self.report_rejected(cx, request);
         let pending =
             match refused_multi(request.meta.op, &request.body, self.settings.limits, code) {
-                Some(results) => PendingRequest::Answered(request.meta, results.into()),
+                Some(results) => {
+                    cx.sink.on_multi_failed(request.conn, code.code());
+                    PendingRequest::Answered(request.meta, results.into())
+                }
                 None => PendingRequest::Rejected(request.meta, code),
             };
 

@@ -68,10 +68,10 @@ impl ServerCore {
         self.sessions.local()
     }
 
-    /// The authentication schemes of this server.
+    /// The configuration of this core.
     #[must_use]
-    pub fn schemes(&self) -> &tree::Authenticator {
-        &self.settings.rules.schemes
+    pub fn settings(&self) -> &crate::Settings {
+        &self.settings
     }
 
     /// The connection that serves a session.

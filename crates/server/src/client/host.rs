@@ -12,7 +12,7 @@ use node::{
     ClientError, ClientInput, Completion, ConnectionEvent, ConnectionHost, DirectReads, Handshake,
     Input, LARGE_REQUEST_BYTES, Replica, SaslExchange, SaslStep, ServerMode, WordMatch,
 };
-use wire::OpCode;
+use wire::{ErrorCode, OpCode};
 
 use crate::admin::four_letter::{
     Word, answer_recheck, answer_slow_word, answer_word, is_slow_word, report_findings,
@@ -20,12 +20,14 @@ use crate::admin::four_letter::{
 use crate::admin::status::StatusCollector;
 use crate::client::connection::{ConnectionContext, WorkerContext};
 use crate::client::operators;
+use crate::client::trace::TracedReads;
 use crate::driver::Message;
 use crate::net::connection_handle::{ConnectionHandle, TimedRequest};
 use crate::net::slow_log::{Subject, Timeline};
 use crate::net::throttle::ConnectKind;
 use crate::net::traffic::record_read;
 use crate::runtime::random_seed;
+use crate::trace::Client;
 
 /// Capacity reserved for the replies to a batch of small reads.
 const BATCH_BYTES: usize = 4 << 10;
@@ -137,6 +139,12 @@ impl ConnectionHost for Host<'_> {
         let mut stats = self.client.stats.lock();
         let WorkerContext { recorder, sampler, received, reply_bytes, .. } = &mut *self.worker;
 
+        let traced = driver.traces.is_active().then(|| TracedReads {
+            traces: &driver.traces,
+            client: Client::of(self.client),
+            received: received.get(),
+        });
+
         let mut count = 0;
         let unsent_before = outbox.unsent_bytes();
         outbox.append_within_share(recorder, |out| {
@@ -145,6 +153,9 @@ impl ConnectionHost for Host<'_> {
             while let Some((answered, body, bytes_read)) = reads.serve_next(&replica, out) {
                 if let Some(bytes) = bytes_read {
                     record_read(recorder, body, bytes);
+                }
+                if let Some(traced) = &traced {
+                    traced.record(&replica.tree, answered.op, body, &out[end..]);
                 }
                 count += 1;
 
@@ -195,6 +206,7 @@ impl ConnectionHost for Host<'_> {
             attribute(self.context, self.client, op, body, weight);
         }
 
+        self.tap_input(&input);
         self.worker.enqueue(&self.context.driver, Message::Core(Input::Client(input)));
     }
 
@@ -204,7 +216,13 @@ impl ConnectionHost for Host<'_> {
 
         let peer = self.client.peer;
         let session = self.client.state.session();
-        self.worker.recorder.refused(refusal_of(&error));
+        let refusal = refusal_of(&error);
+        self.worker.recorder.refused(refusal);
+
+        let is_login = refusal == Refusal::Authentication;
+        let code = if is_login { ErrorCode::AuthFailed } else { ErrorCode::ConnectionLoss };
+        self.trace_close(code, || error.to_string());
+
         match &error {
             ClientError::AuthFailed(scheme, _) | ClientError::TooManyIdentities(scheme) => {
                 self.context.services.auth_failed.fetch_add(1, Ordering::Relaxed);

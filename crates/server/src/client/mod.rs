@@ -7,6 +7,7 @@
 //! - `port_state`: ends the connections of a port that a reconfiguration drops.
 //! - `connection`: the task that moves bytes between a socket and the protocol.
 //! - `host`, `limits`, `large_lists`: the server's services for the protocol.
+//! - `trace`: shows the running traces what the core does not see.
 //! - `scheduler`, `timer`: decide when a connection's task runs.
 
 pub(crate) mod acceptor;
@@ -20,3 +21,4 @@ mod scheduler;
 pub(crate) mod secure;
 pub(crate) mod startup_port;
 mod timer;
+mod trace;

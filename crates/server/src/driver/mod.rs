@@ -58,7 +58,7 @@ use self::flush_queue::FlushQueue;
 use self::links::PeerLinks;
 use self::log_queue::LogQueue;
 use self::quorum_metrics::QuorumMetrics;
-use self::sessions::{Directory, LogTimes};
+use self::sessions::{Directory, LogTimes, Observation};
 pub(crate) use self::sessions::{WriterQueue, WriterTracker};
 use self::shell::{Connections, DriverShell};
 pub use self::state_log::BARE_STATE_TARGET;
@@ -72,6 +72,7 @@ use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
 use crate::net::slow_log::SlowLog;
 use crate::net::tls::stream::DeferEncryption;
+use crate::trace::{Client, Traces};
 
 /// With at least this many requests in flight, the disk thread leaves the replies to an I/O thread.
 /// Otherwise the first client's next write would wait until the last reply is sent.
@@ -82,6 +83,9 @@ const DISK_THREAD_BYTES_LIMIT: usize = 64 << 10;
 
 /// How long a thread runs further turns for others, before it returns to its own tasks.
 const DRIVE_TIME_MAX: Duration = Duration::from_millis(1);
+
+/// The room for observations that is kept between turns. One event can fill far more.
+const OBSERVATIONS_KEPT: usize = 64;
 
 /// The server's own messages in the inbox.
 pub(crate) enum Event {
@@ -103,6 +107,7 @@ pub(crate) struct DriverState {
     writers: WriterTracker,
     log_times: LogTimes,
     completions: Completions,
+    observations: Vec<(Client, Observation)>,
     recorder: Recorder,
     pub(crate) quorum_metrics: QuorumMetrics,
     pub(crate) state_log: StateLog,
@@ -156,6 +161,7 @@ pub(crate) struct Driver {
     pub(crate) metrics: Metrics,
     pub(crate) busiest: Arc<Mutex<Busiest>>,
     pub(crate) slow_log: SlowLog,
+    pub(crate) traces: Traces,
     pub(crate) memory: Memory,
     pub(crate) restore: restore::RestoreSlot,
     pub(crate) ticks: TickSchedule,
@@ -185,11 +191,13 @@ impl Driver {
         let shared = engine.shared().clone();
         let mode = watch::Sender::new(engine.core.mode());
         let secret = Mutex::new(engine.core.secret().map(|record| record.secret));
+        let settings = engine.core.settings().clone();
         let state = DriverState {
-            sessions: Directory::new(engine.core.schemes().clone()),
+            sessions: Directory::new(settings.rules.schemes.clone()),
             writers,
             log_times: LogTimes::default(),
             completions: Completions::default(),
+            observations: Vec::new(),
             engine,
             clients: Connections::default(),
             recorder: metrics.recorder(),
@@ -212,6 +220,7 @@ impl Driver {
             metrics,
             busiest: Arc::new(Mutex::new(Busiest::default())),
             slow_log: SlowLog::default(),
+            traces: Traces::new(settings),
             memory: Memory::of_process(shared.backpressure.clone()),
             shared,
             restore: restore::RestoreSlot::default(),
@@ -358,6 +367,8 @@ impl Driver {
             state_log,
             audit: audit.as_deref(),
             dirty,
+            is_traced: self.traces.is_active(),
+            observations: &mut state.observations,
         };
 
         let before = engine.core.pending_changes();
@@ -373,6 +384,11 @@ impl Driver {
         shell.record_completions();
         shell.turn.end_apply(&engine.core);
         count_pending_changes(recorder, before, prepared, engine.core.pending_changes());
+
+        if !shell.observations.is_empty() {
+            shell.record_observations(&self.shared.replica.read().tree);
+            shell.observations.shrink_to(OBSERVATIONS_KEPT);
+        }
 
         engine.update_backpressure(&self.inbox, shell);
         if let Some(links) = &self.links {

@@ -6,11 +6,10 @@ use base::{ServerId, SessionId, Zxid};
 use metrics::{Counter, CounterSet, Refusal, Summary, namespace};
 use node::zab::MemberAddress;
 use node::{
-    Admission, ClientWrite, Completion, ForcedClose, KeeperOffer, Monitor, RejectedReconfig,
-    Replica, SlowRequest, Visibility,
+    Admission, ClientWrite, Completion, ForcedClose, KeeperOffer, Monitor, Query, RejectedReconfig,
+    Replica, SlowRequest, WithheldEvent,
 };
 use tree::{Change, ConnId, Outcome, SessionTracker, Tree, TtlChanges};
-use wire::admin::AdminRequest;
 use wire::{ErrorCode, EventType, LogEntry, TxnHeader};
 
 use super::shell::DriverShell;
@@ -22,6 +21,13 @@ impl DriverShell<'_> {
     fn audit(&self, record: impl FnOnce(&mut Tracker)) {
         if let Some(tracker) = self.audit {
             record(&mut tracker.lock());
+        }
+    }
+
+    /// Counts an error that is in no reply's header. The outbox counts the others.
+    fn count_error(&self, conn: ConnId, code: i32) {
+        if let Some(client) = self.clients.get(&conn) {
+            client.outbox.lock().errors.add(code);
         }
     }
 }
@@ -113,20 +119,34 @@ impl Monitor for DriverShell<'_> {
         self.log_forced_close(conn, close);
     }
 
+    fn on_forced_disconnect(&mut self, by: ConnId, target: ConnId) {
+        self.log_forced_disconnect(by, target);
+    }
+
     fn answer_query(
         &mut self,
-        query: &AdminRequest,
+        query: Query<'_>,
         replica: &Replica,
         local: &SessionTracker,
-        visibility: Visibility<'_>,
     ) -> Result<Vec<u8>, ErrorCode> {
         // The answer reads the connections' statistics, which must include this turn's replies.
         self.record_completions();
-        self.encode_answer(query, replica, local, visibility)
+        self.encode_answer(query, replica, local)
     }
 
     fn on_completed(&mut self, conn: ConnId, answered: Completion) {
         self.add_completion(conn, answered);
+    }
+
+    fn on_multi_failed(&mut self, conn: ConnId, code: i32) {
+        self.count_error(conn, code);
+    }
+
+    fn on_event_withheld(&mut self, conn: ConnId, withheld: WithheldEvent<'_>) {
+        self.count_error(conn, ErrorCode::NoAuth.code());
+        if self.is_traced {
+            self.observe_withheld(conn, withheld);
+        }
     }
 
     fn on_slow_request(&mut self, conn: ConnId, request: &SlowRequest<'_>) {
@@ -158,6 +178,9 @@ impl Monitor for DriverShell<'_> {
     }
 
     fn on_applying(&mut self, entry: &LogEntry<'_>, tree: &Tree) {
+        if self.is_traced {
+            self.record_observations(tree);
+        }
         self.audit(|tracker| tracker.handle_applying(entry, tree));
         self.track_session_ends(&entry.header, tree);
     }

@@ -14,13 +14,14 @@ use tree::ConnId;
 use super::completions::Completions;
 use super::links::PeerLinks;
 use super::quorum_metrics::{EffectContext, QuorumMetrics};
-use super::sessions::{Directory, LogTimes, WriterTracker};
+use super::sessions::{Directory, LogTimes, Observation, WriterTracker};
 use super::state_log::StateLog;
 use super::turn_metrics::TurnMetrics;
 use crate::audit::Tracker;
 use crate::driver::{Driver, Event};
 use crate::net::connection_handle::ConnectionHandle;
 use crate::net::link::Link;
+use crate::trace::Client;
 
 /// The connections by id. Clients cannot choose the ids, so a fixed hash seed is safe.
 pub(crate) type Connections = HashMap<ConnId, Arc<ConnectionHandle>, foldhash::fast::FixedState>;
@@ -48,9 +49,57 @@ pub(crate) struct DriverShell<'d> {
     pub(crate) audit: Option<&'d Mutex<Tracker>>,
     /// Connections with new output to flush, each listed once.
     pub(crate) dirty: &'d mut Vec<Arc<ConnectionHandle>>,
+    /// True while a trace runs.
+    pub(crate) is_traced: bool,
+    /// What the traces have yet to record. Empty between turns.
+    pub(crate) observations: &'d mut Vec<(Client, Observation)>,
 }
 
 impl DriverShell<'_> {
+    pub(super) fn append_untraced(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>)) {
+        let Some(client) = self.clients.get(&conn) else { return };
+        let mut outbox = client.outbox.lock();
+
+        // The response to a handshake has no reply header, so it is appended raw.
+        let was_open = if client.state.is_established() {
+            outbox.append(self.recorder, |out| {
+                if out.is_empty() {
+                    out.reserve(INITIAL_CAPACITY);
+                }
+                write(out);
+            })
+        } else {
+            outbox.append_raw(self.recorder, write)
+        };
+
+        if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
+            self.dirty.push(client.clone());
+        }
+    }
+
+    pub(super) fn append_reads_untraced(
+        &mut self,
+        conn: ConnId,
+        is_forced: bool,
+        write: &mut dyn FnMut(&mut Vec<u8>) -> Option<node::ReplyTail>,
+    ) -> bool {
+        let Some(client) = self.clients.get(&conn) else { return true };
+        let mut outbox = client.outbox.lock();
+
+        let was_open = if !outbox.is_at_share(0) {
+            outbox.append_within_share(self.recorder, write)
+        } else if is_forced {
+            outbox.append_reads(self.recorder, write)
+        } else {
+            return false;
+        };
+
+        if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
+            self.dirty.push(client.clone());
+        }
+        true
+    }
+
     fn send_on_used_link(&mut self, to: ServerId, message: &PeerMessage) {
         let Some(links) = &self.driver.links else { return };
         if self.used_link.as_ref().is_none_or(|link| link.peer != to) {
@@ -156,23 +205,10 @@ impl Shell for DriverShell<'_> {
 
 impl Sink for DriverShell<'_> {
     fn append(&mut self, conn: ConnId, write: &mut dyn FnMut(&mut Vec<u8>)) {
-        let Some(client) = self.clients.get(&conn) else { return };
-        let mut outbox = client.outbox.lock();
-
-        // The response to a handshake has no reply header, so it is appended raw.
-        let was_open = if client.state.is_established() {
-            outbox.append(self.recorder, |out| {
-                if out.is_empty() {
-                    out.reserve(INITIAL_CAPACITY);
-                }
-                write(out);
-            })
+        if self.is_traced {
+            self.append_traced(conn, write);
         } else {
-            outbox.append_raw(self.recorder, write)
-        };
-
-        if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
-            self.dirty.push(client.clone());
+            self.append_untraced(conn, write);
         }
     }
 
@@ -182,21 +218,11 @@ impl Sink for DriverShell<'_> {
         is_forced: bool,
         write: &mut dyn FnMut(&mut Vec<u8>) -> Option<node::ReplyTail>,
     ) -> bool {
-        let Some(client) = self.clients.get(&conn) else { return true };
-        let mut outbox = client.outbox.lock();
-
-        let was_open = if !outbox.is_at_share(0) {
-            outbox.append_within_share(self.recorder, write)
-        } else if is_forced {
-            outbox.append_reads(self.recorder, write)
+        if self.is_traced {
+            self.append_reads_traced(conn, is_forced, write)
         } else {
-            return false;
-        };
-
-        if was_open && !std::mem::replace(&mut outbox.is_dirty, true) {
-            self.dirty.push(client.clone());
+            self.append_reads_untraced(conn, is_forced, write)
         }
-        true
     }
 
     fn on_established(&mut self, conn: ConnId) {
@@ -207,6 +233,10 @@ impl Sink for DriverShell<'_> {
 
             self.sessions.handle_established(client);
             client.waker.wake();
+        }
+
+        if self.is_traced {
+            self.observe_established(conn);
         }
     }
 
@@ -224,6 +254,9 @@ impl Sink for DriverShell<'_> {
 
         if let Some(client) = self.clients.remove(&conn) {
             tracing::debug!(peer = %client.peer, "connection closed");
+            if self.is_traced {
+                self.observe_disconnected(&client);
+            }
             self.writers.handle_disconnected(&client, self.sessions);
             self.sessions.handle_disconnected(&client);
             self.recorder.add(Counter::StaleReplies, client.state.gate.in_flight() as u64);

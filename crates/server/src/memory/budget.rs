@@ -59,6 +59,8 @@ impl MemoryBudget {
     /// The last addresses and identities of sessions that are not connected to this server. Beyond
     /// it, further ones are not remembered.
     pub(crate) const SESSION_DIRECTORY: MemoryBudget = MemoryBudget(128, 32);
+    /// The lines of one trace that its command has not fetched. Beyond it, lines are lost.
+    pub(crate) const TRACE: MemoryBudget = MemoryBudget(512, 8);
     /// Connections that wait to begin a TLS handshake. Beyond it, further ones are closed.
     pub(crate) const WAITING_HANDSHAKES: MemoryBudget = MemoryBudget(32, UNLIMITED);
     /// Client input between two memory checks, so that a flood is detected before the next tick.

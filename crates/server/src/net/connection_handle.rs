@@ -14,6 +14,7 @@ use wire::OpCode;
 use crate::clock::Clock;
 use crate::net::identities::Identities;
 use crate::net::outbox::{Flushed, Outbox};
+use crate::net::tap::Tap;
 
 /// The limit on a connection's requests that are timed at once.
 const TIMED_MAX: usize = 256;
@@ -30,6 +31,8 @@ pub(crate) struct ConnectionHandle {
     pub(crate) opened_mono_ms: i64,
     /// No other lock is taken while it is held.
     pub(crate) identities: Mutex<Identities>,
+    /// No other lock is taken while it is held.
+    pub(crate) tap: Mutex<Tap>,
     clock: Clock,
     pub(crate) outbox: Mutex<Outbox>,
     /// Wakes the connection's task, for example when the handshake completes or the socket is full.
@@ -153,6 +156,7 @@ impl ConnectionHandle {
             opened_wall_ms: clock.now().wall_ms,
             opened_mono_ms: clock.mono_ms(),
             identities: Mutex::default(),
+            tap: Mutex::default(),
             clock,
             outbox: Mutex::new(outbox),
             waker: AtomicWaker::new(),

@@ -1,5 +1,7 @@
 //! The identities of a client as an operator may see them: without secrets, and of bounded size.
 
+use std::net::{IpAddr, SocketAddr};
+
 use tree::Authenticator;
 use wire::Id;
 
@@ -46,10 +48,16 @@ impl Identities {
     }
 }
 
-fn public_name<'i>(schemes: &Authenticator, id: &'i Id<'_>) -> &'i str {
+/// A client's address, with its port if that is known.
+pub(crate) fn format_address(ip: IpAddr, port: Option<u16>) -> String {
+    port.map_or_else(|| ip.to_string(), |port| SocketAddr::new(ip, port).to_string())
+}
+
+/// The name of a client or in an ACL, without a secret.
+pub(crate) fn public_name<'i>(schemes: &Authenticator, id: &'i Id<'_>) -> &'i str {
     let user = id.name().split(':').next().unwrap_or_default();
     match (id.scheme(), &schemes.digest) {
-        ("sasl" | "x509" | node::LOCAL_SCHEME, _) => id.name(),
+        ("world" | "ip" | "sasl" | "x509" | node::LOCAL_SCHEME, _) => id.name(),
         ("digest", Some(_)) if !tree::is_bare_secret(id.name()) => user,
         // A Java learner can have a provider whose ids are secrets.
         _ => formats::secrets::HIDDEN,

@@ -19,6 +19,7 @@ pub(crate) mod send_buffer;
 pub(crate) mod services;
 pub(crate) mod slow_log;
 pub(crate) mod socket;
+pub(crate) mod tap;
 pub(crate) mod throttle;
 pub(crate) mod tls;
 pub(crate) mod traffic;

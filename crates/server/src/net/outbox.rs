@@ -16,7 +16,7 @@ use crate::memory::{OutputBudget, OutputUsage};
 use crate::net::buffer_pool::BufferPool;
 use crate::net::output_queue::OutputQueue;
 use crate::net::send_buffer::{SendBuffer, Socket};
-use crate::net::traffic::record_sent;
+use crate::net::traffic::{ErrorCounts, record_sent};
 use crate::net::transport::Transport;
 
 /// A buffer of this size takes no more output. A single one would be copied as it grows and drains,
@@ -53,6 +53,8 @@ pub(crate) struct Outbox<S = Transport> {
     pub(crate) packets: u64,
     /// The size of the replies and events so far.
     pub(crate) bytes: u64,
+    /// The errors so far, for `rookeeper sessions`.
+    pub(crate) errors: ErrorCounts,
     /// True if the connection is already listed for flushing after the current batch.
     pub(crate) is_dirty: bool,
     /// True if the connection was closed because the client did not read its output.
@@ -93,6 +95,7 @@ impl<S: Socket> Outbox<S> {
             wide_replies: None,
             packets: 0,
             bytes: 0,
+            errors: ErrorCounts::default(),
             is_dirty: false,
             is_evicted: false,
         }
@@ -108,7 +111,7 @@ impl<S: Socket> Outbox<S> {
         let start = self.buffer.len();
         let was_open = self.write(write);
         self.bytes += (self.buffer.len() - start) as u64;
-        self.packets += record_sent(recorder, &self.buffer.unsent()[start..]);
+        self.packets += record_sent(recorder, &self.buffer.unsent()[start..], &mut self.errors);
         if let Some(wide_replies) = &mut self.wide_replies {
             let sent = self.buffer.bytes.len() - self.buffer.len();
             wide_replies.widen(&mut self.buffer.bytes, sent + start);

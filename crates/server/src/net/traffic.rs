@@ -11,21 +11,50 @@ const STAT_BYTES: usize = 68;
 /// The offset of the error code in a reply, after the xid and the zxid.
 const ERROR_OFFSET: usize = 12;
 
-/// Records the replies and events in a sequence of frames, of which the last may lack its tail.
-/// Returns their number.
-pub(crate) fn record_sent(recorder: &Recorder, mut frames: &[u8]) -> u64 {
-    let mut packets = 0;
-    while let Some((head, rest)) = frames.split_first_chunk::<4>() {
+/// How often a connection has had each error code. The server sends only a few different ones.
+#[derive(Debug, Default)]
+pub(crate) struct ErrorCounts(Vec<(i32, i64)>);
+
+impl ErrorCounts {
+    #[cold]
+    pub(crate) fn add(&mut self, code: i32) {
+        match self.0.iter_mut().find(|(known, _)| *known == code) {
+            Some((_, count)) => *count += 1,
+            None => {
+                self.0.reserve_exact(1);
+                self.0.push((code, 1));
+            }
+        }
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (i32, i64)> {
+        self.0.iter().copied()
+    }
+}
+
+/// The payload and the stated length of each frame of some output. The last may lack its tail.
+#[inline]
+pub(super) fn sent_frames(mut frames: &[u8]) -> impl Iterator<Item = (&[u8], u32)> {
+    std::iter::from_fn(move || {
+        let (head, rest) = frames.split_first_chunk::<4>()?;
         let len = u32::from_be_bytes(*head);
         let (payload, remaining) = rest.split_at(rest.len().min(len as usize));
-        record_packet(recorder, payload, len.into());
-        packets += 1;
         frames = remaining;
+        Some((payload, len))
+    })
+}
+
+/// Records the replies and events in a sequence of frames. Returns their number.
+pub(crate) fn record_sent(recorder: &Recorder, frames: &[u8], errors: &mut ErrorCounts) -> u64 {
+    let mut packets = 0;
+    for (payload, len) in sent_frames(frames) {
+        record_packet(recorder, payload, len.into(), errors);
+        packets += 1;
     }
     packets
 }
 
-fn record_packet(recorder: &Recorder, payload: &[u8], bytes: u64) {
+fn record_packet(recorder: &Recorder, payload: &[u8], bytes: u64, errors: &mut ErrorCounts) {
     recorder.packet_sent();
     recorder.response_encoded(bytes);
 
@@ -39,6 +68,7 @@ fn record_packet(recorder: &Recorder, payload: &[u8], bytes: u64) {
     let error = payload.get(ERROR_OFFSET..).and_then(|rest| rest.first_chunk());
     if let Some(code) = error.map(|code| i32::from_be_bytes(*code)).filter(|code| *code != 0) {
         recorder.error_sent(code);
+        errors.add(code);
     }
 }
 
@@ -96,7 +126,7 @@ mod tests {
         for xid in [ReplyHeader::PING_XID, 7] {
             write_reply(&mut out, ReplyHeader { xid, zxid: Zxid(5), err: 0 }, |_| {});
         }
-        assert_eq!(record_sent(&metrics.recorder(), &out), 3);
+        assert_eq!(record_sent(&metrics.recorder(), &out, &mut ErrorCounts::default()), 3);
         let snapshot = metrics.snapshot();
         assert_eq!(snapshot.counter(Counter::WatchBytes), event);
         assert_eq!(snapshot.counter(Counter::ResponseBytes), 16);

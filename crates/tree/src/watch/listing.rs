@@ -1,4 +1,4 @@
-//! The lists of data watches, in slices. The tree and the watches may change between two slices.
+//! The lists of watches, in slices. The tree and the watches may change between two slices.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -39,6 +39,18 @@ impl Watches {
     pub fn next_paths_of(&self, tree: &Tree, conn: ConnId, cursor: &mut PathCursor) -> Vec<String> {
         let start = cursor.next;
         let targets = self.holder(conn).into_iter().flat_map(|it| it.data.range(start..));
+        cursor.read(targets, |target| Some(self.path(tree, WatchTarget(target))))
+    }
+
+    /// The next slice of the paths whose children a connection watches.
+    pub fn next_parents_of(
+        &self,
+        tree: &Tree,
+        conn: ConnId,
+        cursor: &mut PathCursor,
+    ) -> Vec<String> {
+        let start = cursor.next;
+        let targets = self.holder(conn).into_iter().flat_map(|it| it.child.range(start..));
         cursor.read(targets, |target| Some(self.path(tree, WatchTarget(target))))
     }
 

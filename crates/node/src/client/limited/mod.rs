@@ -19,7 +19,7 @@ mod tests;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use wire::{Frames, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
+use wire::{ErrorCode, Frames, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
 
 use self::release::{Blocked, PAUSE_DIVISOR};
 use super::connection::{ClientConnection, Stage};
@@ -46,6 +46,27 @@ pub trait LimitHost: ConnectionHost {
 
     /// Called for logs and metrics.
     fn on_limit_event(&mut self, event: LimitEvent<'_>);
+
+    /// Called after the reply to a request that these rules have refused.
+    fn on_refused<'r>(
+        &mut self,
+        _refusal: LimitRefusal<'_>,
+        _rules: impl Iterator<Item = &'r LimitRule>,
+    ) {
+    }
+}
+
+/// A request that has failed because of a limit.
+#[derive(Clone, Copy, Debug)]
+pub struct LimitRefusal<'a> {
+    /// The operation.
+    pub op: OpCode,
+    /// The encoded request body.
+    pub body: &'a [u8],
+    /// The error that the client has got.
+    pub code: ErrorCode,
+    /// The size of the reply.
+    pub reply_bytes: usize,
 }
 
 /// What a limit has done to a connection.

@@ -5,14 +5,14 @@ use core::cell::LazyCell;
 use base::mutant;
 use wire::{ErrorCode, Limits, OpCode, Reader, ReplyHeader, RequestHeader, write_reply};
 
-use super::{LimitEvent, LimitHost, Limiter};
+use super::{LimitEvent, LimitHost, LimitRefusal, Limiter};
 use crate::client::connection::{ClientConnection, Stage};
 use crate::client::direct_reads::cost;
 use crate::client::host::ConnectionEvent;
 use crate::client::keeper::KeeperState;
 use crate::client::read::is_read;
 use crate::client::refused_multi;
-use crate::limits::{Binding, Request};
+use crate::limits::{Binding, LimitRule, Request};
 
 /// A full queue stops the reading for this fraction of the session timeout. kazoo gives up a write
 /// after the timeout divided by the number of servers.
@@ -155,7 +155,14 @@ impl ClientConnection {
                     // The client sends them again on its next connection.
                     self.close(None, host);
                 } else {
-                    self.refuse(head, ErrorCode::OperationTimeout, host)?;
+                    let limiting =
+                        bindings.iter().filter(|it| it.is_enforced() && it.covers_request());
+                    self.refuse(
+                        head,
+                        ErrorCode::OperationTimeout,
+                        limiting.map(Binding::rule),
+                        host,
+                    )?;
                 }
                 for binding in bindings {
                     binding.cancel();
@@ -168,7 +175,8 @@ impl ClientConnection {
 
         let is_denied = !head.restores_watches() && bindings.iter_mut().any(Binding::check_denial);
         if is_denied {
-            self.refuse(head, ErrorCode::NoAuth, host)?;
+            let denying = bindings.iter().filter(|it| it.denies_request());
+            self.refuse(head, ErrorCode::NoAuth, denying.map(Binding::rule), host)?;
         }
         Ok(is_denied)
     }
@@ -228,10 +236,11 @@ impl ClientConnection {
     }
 
     /// Answers with an error, after all earlier requests.
-    fn refuse(
+    fn refuse<'r>(
         &self,
         head: Head<'_>,
         code: ErrorCode,
+        rules: impl Iterator<Item = &'r LimitRule>,
         host: &mut impl LimitHost,
     ) -> Result<(), Blocked> {
         // The refusal bypasses the core's queue, so it would overtake the replies in flight.
@@ -248,7 +257,13 @@ impl ClientConnection {
             err: if results.is_some() { 0 } else { code.code() },
         };
 
-        host.append(|out| write_reply(out, header, |out| out.extend(results.unwrap_or_default())));
+        let mut reply_bytes = 0;
+        host.append(|out| {
+            let start = out.len();
+            write_reply(out, header, |out| out.extend(results.unwrap_or_default()));
+            reply_bytes = out.len() - start;
+        });
+        host.on_refused(LimitRefusal { op: head.op, body: head.body, code, reply_bytes }, rules);
         Ok(())
     }
 }

@@ -15,6 +15,7 @@ use wire::{
 };
 
 use self::multi::{MULTI_READ_BYTES_MAX, PART_HEADER_BYTES, multi_read};
+pub use self::watches::{RestoredWatch, WatchType, restored_watches};
 use self::watches::{check_watches, remove_watches, set_watches};
 use super::keeper;
 use super::large_list::LargestList;

@@ -3,9 +3,10 @@
 use alloc::vec::Vec;
 
 use base::{Zxid, mutant};
-use tree::AclCache;
+use tree::{AclCache, NodeRef, Tree};
 use wire::{
-    AddWatchMode, CheckWatchesRequest, ErrorCode, EventType, Perms, SetWatchesRequest, WatcherEvent,
+    AddWatchMode, CheckWatchesRequest, ErrorCode, EventType, Perms, SetWatchesRequest, Stat,
+    WatcherEvent,
 };
 
 use super::ReadContext;
@@ -33,6 +34,70 @@ pub(super) fn remove_watches(
     found.then_some(()).ok_or(ErrorCode::NoWatcher)
 }
 
+/// The type of a watch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WatchType {
+    /// Fires once, when the znode is created, changed or deleted.
+    Data,
+    /// Fires once, when the znode's children change or it is deleted.
+    Children,
+    /// Stays until the client removes it.
+    Persistent(AddWatchMode),
+}
+
+/// A watch that a client restores after a reconnect.
+#[derive(Clone, Copy)]
+pub struct RestoredWatch<'a> {
+    /// Its type.
+    pub watch_type: WatchType,
+    /// Its path.
+    pub path: &'a str,
+    /// The znode at that path.
+    pub node: Option<NodeRef<'a>>,
+    /// The change that the client has missed. It triggers the watch at once.
+    pub missed: Option<EventType>,
+}
+
+/// The watches of a setWatches request, in the order in which they are restored.
+pub fn restored_watches<'a>(
+    tree: &'a Tree,
+    set: &'a SetWatchesRequest<'_>,
+) -> impl Iterator<Item = RestoredWatch<'a>> {
+    type FindMissed = fn(Option<Stat>, Zxid) -> Option<EventType>;
+
+    let lists: [(_, _, FindMissed); 5] = [
+        (&set.data, WatchType::Data, missed_data_change),
+        (&set.exist, WatchType::Data, |stat, _| stat.map(|_| EventType::NodeCreated)),
+        (&set.child, WatchType::Children, missed_child_change),
+        (&set.persistent, WatchType::Persistent(AddWatchMode::Persistent), |_, _| None),
+        (
+            &set.persistent_recursive,
+            WatchType::Persistent(AddWatchMode::PersistentRecursive),
+            |_, _| None,
+        ),
+    ];
+
+    lists.into_iter().flat_map(move |(paths, watch_type, find_missed)| {
+        paths.iter().map(move |path| {
+            let node = tree.node(path);
+            let missed = find_missed(node.map(|it| it.stat()), set.relative_zxid);
+            RestoredWatch { watch_type, path, node, missed }
+        })
+    })
+}
+
+fn missed_data_change(stat: Option<Stat>, seen: Zxid) -> Option<EventType> {
+    mutant!(MissedDeletionNotReported, stat?);
+    let Some(stat) = stat else { return Some(EventType::NodeDeleted) };
+    (stat.mzxid > seen).then_some(EventType::NodeDataChanged)
+}
+
+fn missed_child_change(stat: Option<Stat>, seen: Zxid) -> Option<EventType> {
+    mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
+    let Some(stat) = stat else { return Some(EventType::NodeDeleted) };
+    (stat.pzxid > seen).then_some(EventType::NodeChildrenChanged)
+}
+
 /// Restores watches after a reconnect. A missed change triggers its watch at once, with zxid -1;
 /// otherwise the watch is set. The event is dropped if the client may not read the node. A deleted
 /// node has no ACL, and `exists` tells any client that it is gone.
@@ -46,51 +111,20 @@ pub(super) fn set_watches(
     let conn = context.conn.id;
     let acl_cache = AclCache::default();
     let context = context.with_acl_cache(&acl_cache);
-    let mut notify = |event: EventType, path: &str| {
-        if tree.node(path).is_none_or(|node| context.check_acl(Perms::READ, node).is_ok()) {
-            WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
-        }
-    };
 
-    // The lock is taken for each path, so that other readers can set watches meanwhile.
-    let watches = &replica.watches;
-    let seen = set.relative_zxid;
-    for path in &set.data {
-        mutant!(
-            MissedDeletionNotReported,
-            if tree.node(path).is_none() {
-                continue;
+    for RestoredWatch { watch_type, path, node, missed } in restored_watches(tree, set) {
+        if let Some(event) = missed {
+            if node.is_none_or(|node| context.check_acl(Perms::READ, node).is_ok()) {
+                WatcherEvent::new(event, path).write_framed(Zxid(-1), out);
             }
-        );
-        match tree.node(path) {
-            None => notify(EventType::NodeDeleted, path),
-            Some(node) if node.stat().mzxid > seen => notify(EventType::NodeDataChanged, path),
-            node => watches.with(|it| it.watch_data(node, conn, path)),
+            continue;
         }
-    }
 
-    for path in &set.exist {
-        match tree.node(path) {
-            Some(_) => notify(EventType::NodeCreated, path),
-            None => watches.with(|it| it.watch_data(None, conn, path)),
-        }
-    }
-
-    mutant!(MissedChildrenNotReported, let seen = Zxid(i64::MAX));
-    for path in &set.child {
-        match tree.node(path) {
-            None => notify(EventType::NodeDeleted, path),
-            Some(node) if node.stat().pzxid > seen => {
-                notify(EventType::NodeChildrenChanged, path);
-            }
-            node => watches.with(|it| it.watch_children(node, conn, path)),
-        }
-    }
-
-    for path in &set.persistent {
-        watches.with(|it| it.watch_persistent(tree, conn, path, AddWatchMode::Persistent));
-    }
-    for path in &set.persistent_recursive {
-        watches.with(|it| it.watch_persistent(tree, conn, path, AddWatchMode::PersistentRecursive));
+        // The lock is taken for each path, so that other readers can set watches meanwhile.
+        replica.watches.with(|watches| match watch_type {
+            WatchType::Data => watches.watch_data(node, conn, path),
+            WatchType::Children => watches.watch_children(node, conn, path),
+            WatchType::Persistent(mode) => watches.watch_persistent(tree, conn, path, mode),
+        });
     }
 }

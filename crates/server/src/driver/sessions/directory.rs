@@ -8,7 +8,7 @@
 //! - The entries without a connection stay within [`MemoryBudget::SESSION_DIRECTORY`].
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use base::{ServerId, SessionId};
@@ -18,7 +18,8 @@ use wire::{Id, LeaseRequest, OpCode, SessionTouch};
 
 use crate::memory::MemoryBudget;
 use crate::net::connection_handle::ConnectionHandle;
-use crate::net::identities::Identities;
+use crate::net::identities::{Identities, format_address};
+use crate::trace::Client;
 
 /// The entries that one sweep checks.
 const SWEEP_ENTRIES: usize = 8;
@@ -41,8 +42,11 @@ pub(super) struct LastSeen {
 
 impl LastSeen {
     pub(super) fn address(&self) -> Option<String> {
-        let ip = self.ip?;
-        Some(self.port.map_or_else(|| ip.to_string(), |port| SocketAddr::new(ip, port).to_string()))
+        Some(format_address(self.ip?, self.port))
+    }
+
+    pub(super) fn into_client(self, session: SessionId) -> Client {
+        Client::remembered(session, self.ip, self.port, self.identities)
     }
 
     /// Its memory, with its share of the map.

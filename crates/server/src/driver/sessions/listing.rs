@@ -4,9 +4,9 @@
 use std::ops::Bound::Included;
 
 use base::{ServerId, SessionId};
-use node::{Replica, Visibility};
+use node::{Query, Replica, Visibility};
 use tree::{PathCursor, SessionTracker};
-use wire::admin::{AdminRequest, SessionDetail, SessionInfo, SessionPage, Traffic};
+use wire::admin::{AdminRequest, ErrorCount, SessionDetail, SessionInfo, SessionPage, Traffic};
 use wire::{ErrorCode, Record, Text};
 
 use super::directory::{Entry, LastSeen};
@@ -29,16 +29,15 @@ struct Listing<'l> {
 
 impl DriverShell<'_> {
     pub(crate) fn encode_answer(
-        &self,
-        query: &AdminRequest,
+        &mut self,
+        query: Query<'_>,
         replica: &Replica,
         local: &SessionTracker,
-        visibility: Visibility<'_>,
     ) -> Result<Vec<u8>, ErrorCode> {
-        let listing = Listing { shell: self, replica, local, visibility };
+        let listing = Listing { shell: self, replica, local, visibility: query.visibility };
 
         let mut out = Vec::new();
-        match *query {
+        match *query.request {
             AdminRequest::ListSessions { first } => listing.page(first).write(&mut out),
             AdminRequest::DescribeSession { session } => {
                 listing.detail(session).ok_or(ErrorCode::NoNode)?.write(&mut out);
@@ -54,7 +53,17 @@ impl DriverShell<'_> {
                 let hosts = self.driver.busiest.lock().recent_clients(PATHS_MAX, self.now.mono_ms);
                 hosts.write(&mut out);
             }
-            AdminRequest::CloseSession { .. } | AdminRequest::SwitchPasswords { .. } => {
+            AdminRequest::CountErrors { ref sessions } if sessions.len() <= PAGE_SESSIONS => {
+                listing.errors(sessions).write(&mut out);
+            }
+            AdminRequest::CountErrors { .. } => return Err(ErrorCode::BadArguments),
+            AdminRequest::StartTrace { ref filter } => self.start_trace(query, filter)?,
+            AdminRequest::PollTrace { cursor } => {
+                return self.poll_trace(query.session, cursor, replica);
+            }
+            AdminRequest::CloseSession { .. }
+            | AdminRequest::DisconnectSession { .. }
+            | AdminRequest::SwitchPasswords { .. } => {
                 unreachable!("the core makes the changes")
             }
         }
@@ -90,6 +99,21 @@ impl Listing<'_> {
 
         watches.iter_mut().chain(&mut ephemerals).for_each(|path| self.cut(path));
         Some(SessionDetail { info, ephemerals, watches })
+    }
+
+    fn errors(&self, sessions: &[SessionId]) -> Vec<ErrorCount> {
+        let mut counts = Vec::new();
+        for &session in sessions {
+            if let Some(client) = self.shell.sessions.get(session).and_then(Entry::connection) {
+                let outbox = client.outbox.lock();
+                counts.extend(outbox.errors.iter().map(|(code, count)| ErrorCount {
+                    session,
+                    code,
+                    count,
+                }));
+            }
+        }
+        counts
     }
 
     fn cut(&self, path: &mut Text<'_>) {

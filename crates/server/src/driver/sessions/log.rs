@@ -6,10 +6,11 @@ use node::{ClientInput, ForcedClose, Input, PeerInput, RejectedReconfig};
 use tracing::field::display;
 use tree::{ConnId, Tree};
 use wire::admin::OPERATOR_CXID;
-use wire::{Id, OpCode, TxnHeader};
+use wire::{ErrorCode, Id, OpCode, TxnHeader};
 
 use super::directory::{LastSeen, address_of};
 use crate::driver::shell::DriverShell;
+use crate::net::tap::CloseCause;
 
 /// The directory is swept once in so many transactions.
 const SWEEP_INTERVAL: i64 = 64;
@@ -29,18 +30,34 @@ impl DriverShell<'_> {
             }
             Input::Client(ClientInput::Authenticated { conn, identities }) => {
                 self.record_identities(*conn, identities);
+                if self.is_traced {
+                    self.observe_authenticated(*conn);
+                }
             }
             // A local session ends without a transaction.
             Input::Client(ClientInput::Requested { conn, op: OpCode::CloseSession, .. }) => {
-                if let Some(client) = self.clients.get(conn) {
-                    self.sessions.remove(client.state.session());
-                }
+                self.track_client_close(*conn);
             }
+            Input::Tick if self.is_traced => self.sweep_traces(None),
             Input::Persisted(end) => self.log_times.persisted.record(end.zxid, self.now.mono_ms),
             Input::Peer(PeerInput::Message(from, message)) => {
                 self.sessions.handle_message(*from, message, self.now.mono_ms);
             }
             _ => {}
+        }
+    }
+
+    fn track_client_close(&mut self, conn: ConnId) {
+        let Some(client) = self.clients.get(&conn) else { return };
+        let session = client.state.session();
+        let entry = self.sessions.remove(session);
+
+        if self.is_traced {
+            // The request of a client limit looks like the client's own.
+            let cause = client.tap.lock().close_cause.take();
+            let error = cause.as_ref().and_then(|it| it.error);
+            let detail = cause.as_ref().map_or("closed by its client", |it| &it.text);
+            self.observe_ended(session, entry.map(|it| it.last_seen()).as_ref(), error, detail);
         }
     }
 
@@ -69,6 +86,9 @@ impl DriverShell<'_> {
         let now_ms = self.now.mono_ms;
         let seen = self.sessions.remove(session).map(|entry| entry.last_seen());
         let seen = seen.as_ref();
+        if self.is_traced {
+            self.observe_ended(session, seen, Some(ErrorCode::SessionExpired), "expired");
+        }
 
         tracing::info!(
             %session,
@@ -91,6 +111,12 @@ impl DriverShell<'_> {
         let seen = entry.last_seen();
         let idle_ms = self.now.mono_ms - seen.at_ms;
         let timeout_ms = i64::from(seen.timeout_ms);
+
+        if self.is_traced && cxid == OPERATOR_CXID {
+            self.observe_ended(session, Some(&seen), None, "closed by an operator");
+        } else if self.is_traced && cxid == 0 {
+            self.observe_ended(session, Some(&seen), Some(ErrorCode::SessionExpired), "expired");
+        }
 
         let has_moved = seen.member.is_some() || idle_ms > timeout_ms + MOVED_AFTER_MS;
         if has_moved {
@@ -126,6 +152,22 @@ impl DriverShell<'_> {
         if close.is_local {
             self.log_session_end(session, OPERATOR_CXID);
         }
+    }
+
+    pub(crate) fn log_forced_disconnect(&self, by: ConnId, target: ConnId) {
+        let (Some(operator), Some(client)) = (self.clients.get(&by), self.clients.get(&target))
+        else {
+            return;
+        };
+
+        if self.is_traced {
+            let cause = CloseCause { error: None, text: "by an operator".into() };
+            client.tap.lock().close_cause = Some(cause.into());
+        }
+
+        let session = client.state.session();
+        let identity = operator.identities.lock().joined();
+        tracing::info!(%session, peer = %client.peer, by = %operator.peer, identity, "disconnecting a client for an operator");
     }
 
     pub(crate) fn log_newer_zxid(&self, conn: ConnId, session: SessionId, seen: Zxid, own: Zxid) {

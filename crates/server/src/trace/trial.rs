@@ -1,0 +1,211 @@
+//! Holds ACLs that are not set yet against the requests and the watches of each session.
+//!
+//! A trial reports each verdict once, so its lines grow with the sessions and not with the load.
+
+use std::collections::{BTreeMap, HashSet};
+use std::iter;
+
+use base::SessionId;
+use node::{Replica, WatchType};
+use parking_lot::Mutex;
+use tree::{ConnId, PathCursor, Watches};
+use wire::trace::{TraceLine, TrialAcl, TrialEntry, kind};
+use wire::{Acl, AddWatchMode, ErrorCode, Id, Perms, WatchedKind, path};
+
+use super::client::Client;
+use super::lines::Exchange;
+use super::operation::{Need, name_of, visit_operations};
+use super::tracer::Scene;
+use crate::memory::MemoryBudget;
+
+/// The operation of a verdict on a watch.
+const WATCH: &str = "watch";
+
+/// One poll scans about this many watches and connections, in the core's turn.
+const SCAN_WORK: usize = 2048;
+
+/// A session, and the operation and permissions that it would be refused; none if it would pass.
+type Verdict = (SessionId, Option<(&'static str, i32)>);
+
+struct NewAcl {
+    is_recursive: bool,
+    /// Empty if the znodes keep their ACLs.
+    entries: Vec<Acl<'static>>,
+}
+
+/// The watches from before the trial that are yet to be looked at.
+struct Scan {
+    /// The cursors belong to the last one.
+    connections: Vec<ConnId>,
+    data: PathCursor,
+    children: PathCursor,
+}
+
+pub(super) struct Trial {
+    acls: BTreeMap<String, NewAcl>,
+    /// No other lock is taken while it is held.
+    reported: Mutex<HashSet<Verdict>>,
+    /// Only the core's turn locks it.
+    scan: Mutex<Scan>,
+}
+
+impl Trial {
+    pub(super) fn new(acls: Vec<TrialAcl>, connections: impl Iterator<Item = ConnId>) -> Trial {
+        let entry = |it: TrialEntry| Acl { perms: it.perms, id: Id::new(it.scheme, it.name) };
+        let acls = acls.into_iter().map(|TrialAcl { path, is_recursive, entries }| {
+            (path, NewAcl { is_recursive, entries: entries.into_iter().map(entry).collect() })
+        });
+
+        let scan = Scan {
+            connections: connections.collect(),
+            data: PathCursor::default(),
+            children: PathCursor::default(),
+        };
+        Trial { acls: acls.collect(), reported: Mutex::default(), scan: scan.into() }
+    }
+
+    /// The ACL that a znode would get.
+    fn acl_of(&self, znode: &str) -> Option<&[Acl<'static>]> {
+        let mut lineage = iter::successors(Some(znode), |path| Some(path::split(path)?.0));
+        let applies = |path| self.acls.get(path).filter(|it| it.is_recursive || path == znode);
+        lineage.find_map(applies).map(|it| &it.entries[..])
+    }
+
+    /// The ACLs that are set further down than `znode`, each with its path.
+    fn acls_below(&self, znode: &str) -> impl Iterator<Item = (&str, &[Acl<'static>])> {
+        let prefix = format!("{}/", znode.trim_end_matches('/'));
+        let below = self.acls.range(prefix.clone()..);
+        let below = below.take_while(move |(path, _)| path.starts_with(&prefix));
+        below.map(|(path, acl)| (path.as_str(), &acl.entries[..]))
+    }
+
+    /// Returns true unless the verdict was reported before. If too many are remembered, a verdict is
+    /// repeated, which at worst loses lines.
+    fn is_new(&self, verdict: Verdict) -> bool {
+        let mut reported = self.reported.lock();
+        if reported.len() < MemoryBudget::TRACE.bytes() / size_of::<Verdict>() {
+            reported.insert(verdict)
+        } else {
+            !reported.contains(&verdict)
+        }
+    }
+}
+
+impl Scan {
+    /// The next slice of the last connection's watches; `None` after its last one.
+    fn next_paths(&mut self, watches: &Watches, replica: &Replica) -> Option<Vec<String>> {
+        let conn = *self.connections.last()?;
+        if !self.data.is_done() {
+            Some(watches.next_paths_of(&replica.tree, conn, &mut self.data))
+        } else if !self.children.is_done() {
+            Some(watches.next_parents_of(&replica.tree, conn, &mut self.children))
+        } else {
+            None
+        }
+    }
+
+    fn end_connection(&mut self) {
+        self.connections.pop();
+        self.data = PathCursor::default();
+        self.children = PathCursor::default();
+    }
+}
+
+impl Scene<'_> {
+    pub(super) fn try_request(&self, trial: &Trial, client: &Client, exchange: &Exchange<'_>) {
+        visit_operations(exchange.op, exchange.body, self.settings.limits, |operation| {
+            for need in operation.needs.into_iter().flatten() {
+                self.try_need(trial, client, name_of(operation.op), operation.path, need);
+            }
+
+            // Any other watch is set by a read, which needs the same permission.
+            if let Some(watch_type @ WatchType::Persistent(_)) = operation.watch {
+                self.try_watch(trial, client, operation.path, is_recursive(watch_type));
+            }
+        });
+
+        self.visit_restored(exchange, |watch| {
+            self.try_watch(trial, client, watch.path, is_recursive(watch.watch_type));
+        });
+    }
+
+    /// Looks at a slice of the watches from before a trial. Returns true if more are left.
+    pub(super) fn scan_watches(
+        &self,
+        replica: &Replica,
+        find_client: impl Fn(ConnId) -> Option<Client>,
+    ) -> bool {
+        let Some(trial) = &self.tracer.trial else { return false };
+        let scan = &mut *trial.scan.lock();
+
+        let mut work = 0;
+        while let Some(&conn) = scan.connections.last() {
+            // The scan can wait for room in the buffer, and requests cannot.
+            if work >= SCAN_WORK || self.tracer.buffer.lock().has_backlog() {
+                return true;
+            }
+
+            let client = find_client(conn).filter(|it| self.tracer.selects(self.settings, it));
+            let paths = replica.watches.with(|watches| scan.next_paths(watches, replica));
+            work += 1 + paths.as_ref().map_or(0, Vec::len);
+            let (Some(client), Some(paths)) = (client, paths) else {
+                scan.end_connection();
+                continue;
+            };
+
+            for path in paths {
+                let kind = WatchedKind::PersistentRecursive;
+                let is_recursive =
+                    replica.watches.with(|watches| watches.contains(self.tree, conn, &path, kind));
+                self.try_watch(trial, &client, &path, is_recursive);
+            }
+        }
+        false
+    }
+
+    /// An event is sent only to a client that may read its znode.
+    fn try_watch(&self, trial: &Trial, client: &Client, path: &str, is_recursive: bool) {
+        let need = Need { znode: path, perms: Perms::READ, is_deep: is_recursive };
+        self.try_need(trial, client, WATCH, path, need);
+    }
+
+    fn try_need(
+        &self,
+        trial: &Trial,
+        client: &Client,
+        operation: &'static str,
+        path: &str,
+        Need { znode, perms, is_deep }: Need<'_>,
+    ) {
+        // A znode that is created later gets its ACL from its creator.
+        if self.tree.node(znode).is_none() {
+            return;
+        }
+
+        let own = trial.acl_of(znode).map(|acl| (znode, acl));
+        let below = is_deep.then(|| trial.acls_below(znode)).into_iter().flatten();
+        let mut changed =
+            own.into_iter().chain(below).filter(|(_, acl)| !acl.is_empty()).peekable();
+        if changed.peek().is_none() {
+            return;
+        }
+
+        let refusing = changed.find(|(_, acl)| !self.permits(acl, perms, client));
+        if trial.is_new((client.session, refusing.map(|_| (operation, perms)))) {
+            self.push(client, || TraceLine {
+                kind: kind::TRIAL.into(),
+                operation: operation.into(),
+                path: Some(self.show(path)),
+                error: refusing.map_or(0, |_| ErrorCode::NoAuth.code()),
+                refusals: Vec::from_iter(
+                    refusing.map(|(znode, _)| self.refusal(perms, znode, &[])),
+                ),
+                ..TraceLine::default()
+            });
+        }
+    }
+}
+
+fn is_recursive(watch_type: WatchType) -> bool {
+    watch_type == WatchType::Persistent(AddWatchMode::PersistentRecursive)
+}
