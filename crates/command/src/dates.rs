@@ -1,4 +1,4 @@
-//! Formats timestamps as Java does, in the local time zone.
+//! Formats timestamps in the local time zone, most of them as Java does.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -19,6 +19,12 @@ pub fn short(ms: i64) -> String {
 #[must_use]
 pub fn medium(ms: i64) -> String {
     format(ms, "%b %-d, %Y, %-I:%M:%S %p")
+}
+
+/// Formats the time of day, for lines that follow each other closely: `17:15:31.042`.
+#[must_use]
+pub fn time_of_day(ms: i64) -> String {
+    format(ms, "%H:%M:%S%.3f")
 }
 
 fn format(ms: i64, pattern: &str) -> String {

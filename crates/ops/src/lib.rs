@@ -4,7 +4,7 @@
 //! - `cluster/`: adds, removes and promotes members, and moves the leadership.
 //! - `subtree/`: walks, copies, deletes and exports subtrees. Its walk and its writes serve all.
 //! - `undo/`: plans and applies the return of a subtree to an earlier moment.
-//! - `sessions/`: lists and closes the sessions of other clients.
+//! - `sessions/`: lists, traces and closes the sessions of other clients.
 //! - `space/`: measures subtrees, finds old znodes and deletes them.
 //! - `permissions`: checks what a plan needs before its first write.
 //! - `session`, `local`: open a session, also as an operator of the member on this machine.

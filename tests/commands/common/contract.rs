@@ -62,6 +62,7 @@ const FAILURES: &[(&str, &str, i32)] = &[
     ("ensemble", "--dir zoo.cfg --port ${ROOKEEPER_SERVER#*:}", 1),
     ("console", "--listen $ROOKEEPER_SERVER", 1),
     ("watch", "/a --server $CLOSED", 125),
+    ("trace", "--server $CLOSED", 125),
     ("cluster", "list", 1),
     ("recover", "resync zoo.cfg", 1),
     ("bench", "fill --server $CLOSED", 1),

@@ -13,6 +13,7 @@ crate::common::family! {
     Status(status::Status),
     Sessions(sessions::Sessions),
     Top(sessions::Top),
+    Trace(sessions::Trace),
     Limits(limits::Arguments),
     #[command(subcommand)] Cluster(cluster::Cluster),
     #[command(name = "4lw")] FourLetterWord(four_letter::FourLetterWord),

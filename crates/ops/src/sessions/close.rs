@@ -1,4 +1,4 @@
-//! Closes a session, through any member that can (C-196).
+//! Closes a session, through any member that can (C-196), or only its connection.
 
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
@@ -32,15 +32,7 @@ impl Surveyor {
     /// Closes a session, and waits until its ephemerals are gone. Returns what it was before.
     pub async fn close(&self, session: SessionId) -> CommandResult<SessionRow> {
         let rows = self.inspector.survey(&*self.members().await).await;
-        let mut candidates = Vec::new();
-        let mut errors = Vec::new();
-        let found = join_all(rows.iter().map(|member| self.locate(member, session))).await;
-        for (member, result) in rows.iter().zip(found) {
-            match result {
-                Ok(candidate) => candidates.push(candidate),
-                Err(error) => errors.push((member, error)),
-            }
-        }
+        let (mut candidates, mut errors) = self.locate_on_all(&rows, session).await;
 
         let mut row = SessionRow::unknown(session);
         candidates.iter().filter_map(|it| it.known.clone()).for_each(|known| row.merge(known));
@@ -56,7 +48,47 @@ impl Surveyor {
                 Err(error) => errors.push((member, error)),
             }
         }
-        Err(explain(session, &errors))
+        Err(explain("close", session, &errors))
+    }
+
+    /// Closes the connection of a session, and keeps the session. Returns what it was before.
+    pub async fn disconnect(&self, session: SessionId) -> CommandResult<SessionRow> {
+        let rows = self.inspector.survey(&*self.members().await).await;
+        let (candidates, mut errors) = self.locate_on_all(&rows, session).await;
+        let is_alive = candidates.iter().any(|it| it.known.is_some());
+
+        for Candidate { member, link, known } in candidates {
+            match link.ask(AdminRequest::DisconnectSession { session }).await {
+                Ok(_) => return Ok(known.unwrap_or_else(|| SessionRow::unknown(session))),
+                Err(error) => errors.push((member, error)),
+            }
+        }
+
+        // Every member that knows the session answers that it has no connection of it.
+        let others = Vec::from_iter(errors.iter().filter(|it| it.1 != LinkError::NoSession));
+        if !is_alive || others.len() == errors.len() {
+            return Err(explain("disconnect", session, &errors));
+        }
+        let unless = if others.is_empty() { "" } else { ", unless it is to one of these:" };
+        let error = CommandError::new(format!("session {session} is not connected{unless}"));
+        Err(with_problems(error, &others))
+    }
+
+    async fn locate_on_all<'m>(
+        &self,
+        rows: &'m [Row],
+        session: SessionId,
+    ) -> (Vec<Candidate<'m>>, Vec<(&'m Row, LinkError)>) {
+        let mut candidates = Vec::new();
+        let mut errors = Vec::new();
+        let found = join_all(rows.iter().map(|member| self.locate(member, session))).await;
+        for (member, result) in rows.iter().zip(found) {
+            match result {
+                Ok(candidate) => candidates.push(candidate),
+                Err(error) => errors.push((member, error)),
+            }
+        }
+        (candidates, errors)
     }
 
     async fn locate<'m>(
@@ -102,24 +134,30 @@ async fn wait_for_end(link: &Link, session: SessionId) -> CommandResult {
     })
 }
 
-fn explain(session: SessionId, errors: &[(&Row, LinkError)]) -> CommandError {
+/// Why no member has done what `verb` says.
+fn explain(verb: &str, session: SessionId, errors: &[(&Row, LinkError)]) -> CommandError {
     let has = |wanted| errors.iter().any(|(_, error)| *error == wanted);
     let others: Vec<_> = errors.iter().filter(|it| it.1 != LinkError::NoSession).collect();
 
     // A local operator is denied by all other members.
     let error = if has(LinkError::Denied) && !has(LinkError::NoSession) {
-        let text = "permission denied: closing a session needs the superuser";
+        let doing = verb.trim_end_matches('e');
+        let text = format!("permission denied: {doing}ing a session needs the superuser");
         return CommandError { code: Some(ErrorCode::NoAuth), ..CommandError::new(text) };
     } else if has(LinkError::NoSession) {
         let unless = if others.is_empty() { "" } else { ", unless it is local to one of these:" };
         CommandError::new(format!("session {session} does not exist{unless}"))
     } else if others.iter().any(|(_, error)| error.is_lasting()) {
-        CommandError::new("no member can close a session:")
+        CommandError::new(format!("no member can {verb} a session:"))
     } else {
         CommandError::unavailable("no member is available:")
     };
 
-    others
+    with_problems(error, &others)
+}
+
+fn with_problems(error: CommandError, problems: &[&(&Row, LinkError)]) -> CommandError {
+    problems
         .iter()
         .fold(error, |all, (member, it)| all.with_line(&Problem::new(member, it).to_string()))
 }

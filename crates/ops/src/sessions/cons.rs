@@ -27,6 +27,7 @@ pub(super) fn parse_line(line: &str, member: Option<i64>, wall_ms: i64) -> Optio
         counters: number("est").map(|opened_ms| Counters {
             opened_ms,
             age_ms: wall_ms.saturating_sub(opened_ms),
+            errors: None,
             totals: [number("recved"), None, None],
         }),
         ..SessionRow::unknown(parse_session_id(field("sid")?).ok()?)

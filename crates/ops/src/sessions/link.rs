@@ -1,12 +1,13 @@
 //! The surveyor's session on one member.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use rookeeper_client::admin::{AdminReply, AdminRequest};
+use rookeeper_client::admin::{AdminReply, AdminRequest, ErrorCount};
 use rookeeper_client::{Client, ErrorCode, RequestError, SessionId};
 
-use super::row::SessionRow;
+use super::row::{SessionRow, SessionState, result_name};
 
 /// Why a member does not answer an operator's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,13 +18,14 @@ pub(super) enum LinkError {
     /// The member does not serve this client at all, for this reason.
     AuthFailed(String),
     NoSession,
+    TooManyTraces,
     Unavailable(String),
 }
 
 impl LinkError {
     /// True if the member would answer the same again.
     pub(super) fn is_lasting(&self) -> bool {
-        !matches!(self, LinkError::NoSession | LinkError::Unavailable(_))
+        !matches!(self, LinkError::NoSession | LinkError::TooManyTraces | LinkError::Unavailable(_))
     }
 }
 
@@ -34,6 +36,7 @@ impl fmt::Display for LinkError {
             LinkError::Unimplemented => "it does not support this request",
             LinkError::Denied => "permission denied: this needs the superuser",
             LinkError::NoSession => "no such session",
+            LinkError::TooManyTraces => "too many traces run there",
             LinkError::AuthFailed(reason) | LinkError::Unavailable(reason) => reason,
         })
     }
@@ -45,6 +48,7 @@ impl From<RequestError> for LinkError {
             Some(ErrorCode::Unimplemented) => LinkError::Unimplemented,
             Some(ErrorCode::NoAuth) => LinkError::Denied,
             Some(ErrorCode::NoNode) => LinkError::NoSession,
+            Some(ErrorCode::QuotaExceeded) => LinkError::TooManyTraces,
             Some(ErrorCode::AuthFailed | ErrorCode::SessionClosedRequireSaslAuth) => {
                 LinkError::AuthFailed("the server requires valid credentials".into())
             }
@@ -81,6 +85,30 @@ impl Link {
             Err(LinkError::NoSession) => Ok(None),
             reply => Ok(Some(SessionRow::from_detail(reply?.read()?))),
         }
+    }
+
+    /// Adds the errors of the sessions that are connected to this member, if its release counts them.
+    pub(super) async fn add_errors(&self, rows: &mut [SessionRow]) -> Result<(), LinkError> {
+        let is_connected = |row: &&mut SessionRow| row.state == SessionState::Connected;
+        let mut rows: BTreeMap<_, _> =
+            rows.iter_mut().filter(is_connected).map(|it| (it.id, it)).collect();
+        if rows.is_empty() {
+            return Ok(());
+        }
+
+        let sessions = rows.keys().copied().collect();
+        let reply = match self.ask(AdminRequest::CountErrors { sessions }).await {
+            Err(LinkError::Unimplemented) => return Ok(()),
+            reply => reply?,
+        };
+
+        rows.values_mut().for_each(|row| row.errors = Some(BTreeMap::new()));
+        for ErrorCount { session, code, count } in reply.read::<Vec<_>>()? {
+            if let Some(errors) = rows.get_mut(&session).and_then(|row| row.errors.as_mut()) {
+                errors.insert(result_name(code), count);
+            }
+        }
+        Ok(())
     }
 
     /// Waits until the member has caught up, or has connected again. A failure shows in the next

@@ -1,10 +1,11 @@
 //! A session as an operator sees it, joined from what each member knows.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-use rookeeper_client::SessionId;
 use rookeeper_client::admin::{SessionDetail, SessionInfo};
+use rookeeper_client::{ErrorCode, SessionId};
 use serde::{Serialize, Serializer};
 
 /// Whether a session has a client.
@@ -58,6 +59,10 @@ pub struct SessionRow {
     pub bytes_out_per_second: Option<f64>,
     /// The requests of its connection so far.
     pub requests: Option<i64>,
+    /// The errors of its connection so far, by name.
+    pub errors: Option<BTreeMap<String, i64>>,
+    /// The rate of those errors.
+    pub errors_per_second: Option<f64>,
     /// The requests in flight.
     pub queued: Option<i64>,
     /// The watches of all kinds.
@@ -88,6 +93,8 @@ pub(super) struct Counters {
     pub(super) age_ms: i64,
     /// Requests, bytes in and bytes out.
     pub(super) totals: [Option<i64>; 3],
+    /// The sum of the errors.
+    pub(super) errors: Option<i64>,
 }
 
 impl SessionRow {
@@ -101,9 +108,7 @@ impl SessionRow {
         let traffic = info.is_connected.then_some(info.traffic);
         let identities = info.identities.into_iter().map(String::from);
         SessionRow {
-            ip: address.as_deref().and_then(|it| {
-                it.parse().or_else(|_| it.parse().map(|it: SocketAddr| it.ip())).ok()
-            }),
+            ip: address.as_deref().and_then(ip_of),
             identities: address.is_some().then(|| identities.collect()),
             address,
             member: Some(info.member.0).filter(|id| *id >= 0),
@@ -120,6 +125,7 @@ impl SessionRow {
                 opened_ms: it.opened_wall_ms,
                 age_ms: it.age_ms,
                 totals: [it.requests, it.bytes_in, it.bytes_out].map(Some),
+                errors: None,
             }),
             ..SessionRow::unknown(info.session)
         }
@@ -159,23 +165,44 @@ impl SessionRow {
 
     /// Sets the rates since an earlier reading of the same connection, or else since it was opened.
     pub(super) fn set_rates(&mut self, before: Option<&Counters>) {
-        let Some(now) = self.counters else { return };
+        let Some(now) = &mut self.counters else { return };
+        now.errors = self.errors.as_ref().map(|errors| errors.values().sum());
+
         let before = before.filter(|it| it.opened_ms == now.opened_ms && it.age_ms < now.age_ms);
         // The first requests of a new connection must not look like a high rate.
         let window_ms = before.map_or(now.age_ms.max(1000), |it| now.age_ms - it.age_ms);
+        let rate = |total: Option<i64>, earlier: Option<i64>| {
+            let total = total?;
+            // `crst` resets the counters.
+            let earlier = earlier.filter(|it| *it <= total);
+            Some(per_second(total - earlier.unwrap_or(0), window_ms))
+        };
+
         [self.requests_per_second, self.bytes_in_per_second, self.bytes_out_per_second] =
             std::array::from_fn(|index| {
-                let total = now.totals[index]?;
-                // `crst` resets the counters.
-                let earlier = before.and_then(|it| it.totals[index]).filter(|it| *it <= total);
-                Some(per_second(total - earlier.unwrap_or(0), window_ms))
+                rate(now.totals[index], before.and_then(|it| it.totals[index]))
             });
+        self.errors_per_second = rate(now.errors, before.and_then(|it| it.errors));
     }
 }
 
 /// A rate with one decimal.
 pub(super) fn per_second(count: i64, window_ms: i64) -> f64 {
     (count as f64 * 10_000.0 / window_ms.max(1) as f64).round() / 10.0
+}
+
+/// `ok`, or the name of an error as one word.
+pub(super) fn result_name(code: i32) -> String {
+    match ErrorCode::from_code(code) {
+        _ if code == 0 => "ok".into(),
+        Some(error) => error.word().into(),
+        None => code.to_string(),
+    }
+}
+
+/// The host of an address that may have a port.
+pub(super) fn ip_of(address: &str) -> Option<IpAddr> {
+    address.parse().or_else(|_| address.parse().map(|it: SocketAddr| it.ip())).ok()
 }
 
 fn serialize_id<S: Serializer>(id: &SessionId, serializer: S) -> Result<S::Ok, S::Error> {
@@ -202,18 +229,21 @@ pub struct Order {
 }
 
 impl Order {
+    pub(super) const BY_ID: Order = Order { name: "id", figure: |_| None };
+
     /// All orders.
-    pub const ALL: [Order; 7] = [
+    pub const ALL: [Order; 8] = [
         Order { name: "requests", figure: |it| it.requests_per_second },
         Order {
             name: "bytes",
             figure: |it| Some(it.bytes_in_per_second? + it.bytes_out_per_second?),
         },
+        Order { name: "errors", figure: |it| it.errors_per_second },
         Order { name: "watches", figure: |it| Some(it.watches? as f64) },
         Order { name: "ephemerals", figure: |it| Some(it.ephemerals? as f64) },
         Order { name: "queued", figure: |it| Some(it.queued? as f64) },
         Order { name: "idle", figure: |it| Some(it.idle_ms? as f64) },
-        Order { name: "id", figure: |_| None },
+        Order::BY_ID,
     ];
 
     /// Looks an order up by its name.
@@ -239,6 +269,7 @@ mod tests {
             opened_ms,
             age_ms,
             totals: [Some(requests), None, None],
+            errors: None,
         };
         for (now, rate) in
             [(reading(7, 3000, 500), 200.0), (reading(8, 10, 3), 3.0), (reading(7, 1500, 20), 40.0)]

@@ -73,6 +73,18 @@ impl Problem {
         let denied = *error == LinkError::Denied;
         Problem { member: member.id, address, error: error.to_string(), denied }
     }
+
+    /// A problem of the whole ensemble.
+    pub(super) fn general(error: impl Into<String>) -> Problem {
+        Problem { member: None, address: None, error: error.into(), denied: false }
+    }
+
+    /// The problem that `rows` may not be all members.
+    pub(super) fn of_unlisted(members: &Members, rows: &[Row]) -> Option<Problem> {
+        let lacks_members = !members.is_complete && rows.iter().any(|it| it.srvr.mode.is_member());
+        let error = "the member list cannot be read, so other members may be missing";
+        lacks_members.then(|| Problem::general(error))
+    }
 }
 
 impl fmt::Display for Problem {
@@ -111,7 +123,7 @@ impl Findings {
 pub struct Surveyor {
     pub(super) inspector: Inspector,
     seeds: Seeds,
-    members: MemberCache,
+    pub(super) members: MemberCache,
     /// The sessions, by the member's address.
     links: RefCell<BTreeMap<String, Link>>,
     refusals: RefCell<BTreeMap<String, (LinkError, Instant)>>,
@@ -145,17 +157,15 @@ impl Surveyor {
         let Findings { mut survey, mut sessions, paths, hosts } = findings.into_inner();
 
         survey.problems.sort_by_key(|problem| problem.member);
-        let lacks_members = !members.is_complete && rows.iter().any(|it| it.srvr.mode.is_member());
-        if lacks_members {
-            let error = "the member list cannot be read, so other members may be missing".into();
-            survey.problems.push(Problem { member: None, address: None, error, denied: false });
-        }
+        let unlisted = Problem::of_unlisted(members, &rows);
+        let lacks_members = unlisted.is_some();
+        survey.problems.extend(unlisted);
 
         sessions.retain(|id, _| !own.contains(&Some(*id)));
-        let readings = sessions.values().filter_map(|row| Some((row.id, row.counters?)));
-        let before = self.readings.replace(readings.collect());
+        let before = self.readings.take();
         for mut row in sessions.into_values() {
             row.set_rates(before.get(&row.id));
+            self.readings.borrow_mut().extend(row.counters.map(|it| (row.id, it)));
             if row.state == SessionState::Unknown && survey.reports == rows.len() && !lacks_members
             {
                 row.state = SessionState::Disconnected;
@@ -205,6 +215,14 @@ impl Surveyor {
         Ok(link)
     }
 
+    pub(super) fn problem(&self, member: &Row, error: &LinkError) -> Problem {
+        let mut problem = Problem::new(member, error);
+        if *error == LinkError::Denied && self.inspector.settings.local.is_some() {
+            problem.error = "without the superuser's password, run this on that member too".into();
+        }
+        problem
+    }
+
     /// Adds a member's report, or else what `cons` shows. Returns the surveyor's session there.
     async fn visit(
         &self,
@@ -243,10 +261,7 @@ impl Surveyor {
             }
         }
 
-        let mut problem = Problem::new(member, &error);
-        if error == LinkError::Denied && self.inspector.settings.local.is_some() {
-            problem.error = "without the superuser's password, run this on that member too".into();
-        }
+        let mut problem = self.problem(member, &error);
         problem.error += "; ";
         problem.error += &self.read_cons(member, only, findings).await;
 
@@ -278,7 +293,10 @@ impl Surveyor {
         }
 
         if let Some(session) = only {
-            return link.describe(session).await.map(|row| findings.borrow_mut().add(row));
+            let mut row = link.describe(session).await?;
+            link.add_errors(row.as_mut_slice()).await?;
+            findings.borrow_mut().add(row);
+            return Ok(());
         }
 
         let mut first = SessionId(i64::MIN);
@@ -286,7 +304,10 @@ impl Surveyor {
         while findings.borrow().sessions.len() as u64 <= sessions_max {
             let reply = link.ask(AdminRequest::ListSessions { first }).await?;
             let SessionPage { sessions, next } = reply.read()?;
-            findings.borrow_mut().add(sessions.into_iter().map(SessionRow::from_info));
+            let mut rows = Vec::from_iter(sessions.into_iter().map(SessionRow::from_info));
+            link.add_errors(&mut rows).await?;
+            findings.borrow_mut().add(rows);
+
             if next == SessionId::NONE || next <= first {
                 return Ok(());
             }

@@ -1,9 +1,12 @@
-//! `rookeeper sessions`, `rookeeper sessions close` and `rookeeper top`.
+//! `rookeeper sessions` with `close` and `disconnect`, `rookeeper top` and `rookeeper trace`.
 
+mod client_filter;
 mod screen;
 mod selection;
 mod table;
 mod top;
+mod trace;
+mod trace_line;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -11,7 +14,7 @@ use std::time::Duration;
 use command::{CommandError, CommandResult, eprint_line};
 use formats::escape::escape_field;
 use ops::members::Seeds;
-use ops::sessions::{Survey, Surveyor, parse_session_id};
+use ops::sessions::{Problem, SessionRow, Survey, Surveyor, parse_session_id};
 use rookeeper_client::{ErrorCode, SessionId};
 use serde_json::{Value, json};
 
@@ -22,6 +25,7 @@ use crate::common::runtime::run_client;
 use crate::common::session::Options;
 
 pub(super) use self::top::Top;
+pub(super) use self::trace::Trace;
 
 /// How long one server may take for one request, unless `--timeout` is given.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -30,7 +34,7 @@ const TIMEOUT_HELP: &str = "Seconds to wait for each server [default: 5]";
 const SUPERUSER_ADVICE: &str = "run this command on that server with --config zoo.cfg, or \
      authenticate with --auth digest:USER:PASSWORD, SASL or --key-store";
 
-/// List the sessions of all members, or close one.
+/// List the sessions of all members, or close or disconnect one.
 ///
 /// It needs --config on a member, the superuser, or local servers without a configuration file.
 /// The exit code is 1 if the list is not complete, as with a member that is down or runs Apache
@@ -60,12 +64,20 @@ enum Action {
     #[command(
         after_help = "Example:\n  rookeeper sessions close 0x100004f2a3c0001 --auth digest:super:PASSWORD"
     )]
-    Close(Close),
+    Close(Target),
+
+    /// Drop a session's connection, and keep the session.
+    ///
+    /// Its client sees a lost connection, and keeps its ephemeral znodes if it connects again in
+    /// time. The exit code is 0 once the connection is closed, 1 if there is none or the request is
+    /// refused, and 125 if no server responds.
+    #[command(after_help = "Example:\n  rookeeper sessions disconnect 0x100004f2a3c0001")]
+    Disconnect(Target),
 }
 
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |arg| arg.help(TIMEOUT_HELP)))]
-struct Close {
+struct Target {
     /// The session id, in hexadecimal with 0x, or in decimal.
     #[arg(value_parser = parse_session_id, allow_negative_numbers = true)]
     id: SessionId,
@@ -80,13 +92,15 @@ impl Sessions {
 
     async fn execute(self) -> CommandResult<u8> {
         let Sessions { action, selection, options } = self;
-        if let Some(Action::Close(close)) = action {
-            return close.run().await;
+        match action {
+            Some(Action::Close(target)) => return target.close().await,
+            Some(Action::Disconnect(target)) => return target.disconnect().await,
+            None => {}
         }
 
-        let only = selection.find_session(&options.connection).await?;
+        let only = selection.clients.find_session(&options.connection).await?;
         let surveyor = new_surveyor(&options.connection)?;
-        selection.check_member(&*surveyor.members().await)?;
+        selection.clients.check_member(&*surveyor.members().await)?;
 
         let mut survey = surveyor.survey(only).await;
         if survey.reports > 0 {
@@ -107,10 +121,29 @@ impl Sessions {
     }
 }
 
-impl Close {
-    async fn run(self) -> CommandResult<u8> {
+impl Target {
+    async fn close(self) -> CommandResult<u8> {
+        let (row, name) = self.apply(async |surveyor| surveyor.close(self.id).await).await?;
+        let ephemerals = row.ephemerals.unwrap_or(0);
+        let line = format!("closed {name}; ephemeral znodes deleted: {ephemerals}");
+        CommandOutput::new(line, json!({ "closed": row })).print(self.options.json);
+        Ok(0)
+    }
+
+    async fn disconnect(self) -> CommandResult<u8> {
+        let (row, name) = self.apply(async |surveyor| surveyor.disconnect(self.id).await).await?;
+        let line = format!("disconnected {name}");
+        CommandOutput::new(line, json!({ "disconnected": row })).print(self.options.json);
+        Ok(0)
+    }
+
+    /// Returns the session as it was before the action, and the words that name it.
+    async fn apply(
+        &self,
+        action: impl AsyncFnOnce(&Surveyor) -> CommandResult<SessionRow>,
+    ) -> CommandResult<(SessionRow, String)> {
         let surveyor = new_surveyor(&self.options.connection)?;
-        let result = surveyor.close(self.id).await;
+        let result = action(&surveyor).await;
         surveyor.finish().await;
 
         let row = result.map_err(|error| match error.code {
@@ -119,11 +152,8 @@ impl Close {
         })?;
 
         let client = row.address.as_ref().map(|it| format!(" of {it}")).unwrap_or_default();
-        let ephemerals = row.ephemerals.unwrap_or(0);
-        let line =
-            format!("closed session {}{client}; ephemeral znodes deleted: {ephemerals}", row.id);
-        CommandOutput::new(line, json!({ "closed": row })).print(self.options.json);
-        Ok(0)
+        let name = format!("session {}{client}", row.id);
+        Ok((row, name))
     }
 }
 
@@ -137,14 +167,18 @@ fn to_json(survey: &Survey, total: usize) -> Value {
     json!({ "complete": problems.is_empty(), "problems": problems, "total": total, "sessions": sessions })
 }
 
-fn problem_lines(survey: &Survey) -> impl Iterator<Item = String> {
-    let advice = survey.problems.iter().any(|it| it.denied).then(|| SUPERUSER_ADVICE.to_owned());
-    survey.problems.iter().map(|it| escape_field(&it.to_string()).into_owned()).chain(advice)
+fn problem_lines(problems: &[Problem]) -> impl Iterator<Item = String> {
+    let advice = problems.iter().any(|it| it.denied).then(|| SUPERUSER_ADVICE.to_owned());
+    problems.iter().map(|it| escape_field(&it.to_string()).into_owned()).chain(advice)
+}
+
+fn print_problems(problems: &[Problem]) {
+    problem_lines(problems).for_each(|line| eprint_line(&format!("rookeeper: {line}")));
 }
 
 /// Prints what is missing, and returns the exit code.
 fn report_problems(survey: &Survey) -> u8 {
-    problem_lines(survey).for_each(|line| eprint_line(&format!("rookeeper: {line}")));
+    print_problems(&survey.problems);
     exit_code(survey)
 }
 

@@ -1,5 +1,6 @@
 //! Formats sessions and paths as lines of text.
 
+use std::cmp::Reverse;
 use std::iter;
 
 use formats::escape::escape_field;
@@ -7,7 +8,7 @@ use ops::sessions::{HostRow, PathRow, SessionRow};
 
 use crate::common::output::align_columns;
 
-const HEADER: [&str; 12] = [
+const HEADER: [&str; 13] = [
     "SESSION",
     "ADDRESS",
     "MEMBER",
@@ -19,6 +20,7 @@ const HEADER: [&str; 12] = [
     "WATCHES",
     "EPHEMERALS",
     "IDLE",
+    "ERRORS",
     "IDENTITIES",
 ];
 
@@ -75,13 +77,23 @@ fn cells(row: &SessionRow) -> [String; HEADER.len()] {
         count(row.watches),
         count(row.ephemerals),
         row.idle_ms.map(|ms| format!("{}s", ms / 1000)),
+        errors(row),
         (!identities.is_empty()).then(|| identities.join(" ")),
     ];
     cells.map(|cell| escape_field(cell.as_deref().unwrap_or("-")).into_owned())
 }
 
+/// The errors as one word, the most frequent first: `NoAuth=120,NoNode=3`.
+fn errors(row: &SessionRow) -> Option<String> {
+    let mut counts = Vec::from_iter(row.errors.as_ref()?);
+    counts.sort_by_key(|(_, count)| Reverse(**count));
+
+    let words = Vec::from_iter(counts.iter().map(|(name, count)| format!("{name}={count}")));
+    Some(if words.is_empty() { "0".into() } else { words.join(",") })
+}
+
 /// Writes an identity as one word of a rule in the limits file.
-fn quote(identity: &str) -> String {
+pub(super) fn quote(identity: &str) -> String {
     if !identity.contains(|it: char| it.is_whitespace() || "\"'#\\".contains(it)) {
         return identity.to_owned();
     }

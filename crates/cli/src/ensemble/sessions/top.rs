@@ -87,8 +87,8 @@ impl Top {
 
     async fn show_views(&mut self, live: &Live) -> CommandResult {
         let Options { connection, json } = &self.options;
-        let only = self.selection.find_session(connection).await?;
-        self.selection.check_member(&*live.surveyor.members().await)?;
+        let only = self.selection.clients.find_session(connection).await?;
+        self.selection.clients.check_member(&*live.surveyor.members().await)?;
 
         let first = live.surveyor.survey(only).await;
         if first.reports == 0 {
@@ -129,7 +129,7 @@ async fn handle_keys(mut pressed: mpsc::Receiver<u8>, order: &Cell<Order>) {
 
 fn draw(screen: &Screen, mut survey: Survey, live: &Live) {
     let mut lines = vec![summary(&survey, live) + " (s: sort, q: quit)"];
-    lines.extend(problem_lines(&survey));
+    lines.extend(problem_lines(&survey.problems));
     // Each table has an empty line and a header.
     let free = screen.rows().saturating_sub(lines.len() + 6);
     survey.hosts.truncate(HOSTS.min(free / 4));
