@@ -46,6 +46,7 @@ mod commands {
         pub mod sessions_and_top;
         mod status;
         mod temporary;
+        mod trace;
         pub mod unanswered;
     }
 
@@ -118,5 +119,6 @@ mod server {
         mod frames;
         mod keeper;
         mod ordering;
+        mod trace;
     }
 }

@@ -1,11 +1,11 @@
-//! `rookeeper sessions` beside a Java member.
+//! `rookeeper sessions` and `trace` beside a Java member.
 
 use std::path::Path;
 
 use anyhow::{Result, ensure};
 use harness::client::Session;
 use harness::ensemble::Ensemble;
-use harness::{Kind, Release, Runner, load};
+use harness::{ChildProcess, Kind, Release, Runner, load};
 use serde_json::Value;
 use wire::CreateMode;
 
@@ -33,6 +33,8 @@ fn list_and_close(kinds: &[Kind; 2], java: u16) -> Result<()> {
         );
         ensure!(row["ephemerals"] == 1 && row["watches"].is_null() == (member == java), "{list}");
         ensure!(list["complete"] == false && list["problems"][0]["member"] == java, "{list}");
+        ensure!(row["errors"].is_null() == (member == java), "{list}");
+        sessions(&ensemble, &["disconnect", &id], i32::from(member == java))?;
         sessions(&ensemble, &["close", &id], 0)?;
         session.connection.drain_to_end()?;
         let error = session.reconnect(ensemble.addr(member)).err().map(|it| it.to_string());
@@ -41,6 +43,26 @@ fn list_and_close(kinds: &[Kind; 2], java: u16) -> Result<()> {
             "{error:?}"
         );
     }
+    trace(&ensemble, java)
+}
+
+/// C-258
+fn trace(ensemble: &Ensemble, java: u16) -> Result<()> {
+    let mut command = Runner::rookeeper();
+    command.args(["trace", "--path", "/traced", "--limit", "1", "--timeout", "30", "--server"]);
+    let mut trace = ChildProcess::start(command.arg(ensemble.connect_string()))?;
+    trace.wait_for_line("tracing 1 of 2 servers")?;
+    Session::open(ensemble.addr(ensemble.next(java)), 60_000)?.create(
+        "/traced",
+        b"",
+        CreateMode::Persistent,
+    )?;
+
+    let (status, output) = trace.finish()?;
+    let untraced =
+        format!("server {java} at {}: it is not a Rookeeper server", ensemble.addr(java));
+    ensure!(output.contains(&untraced) && output.contains("create /traced  ok"), "{output}");
+    ensure!(status.code() == Some(1), "{status}");
     Ok(())
 }
 
