@@ -223,13 +223,13 @@ fn no_client_waits_for_an_operator_whose_trace_loses_lines_and_then_lapses() -> 
         (0..100).try_for_each(|_| client.reply().map(drop))?;
     }
 
-    let kept = i64::try_from(operator.poll(drop)?.len())?;
+    let kept = i64::try_from(operator.poll(|_| ())?.len())?;
     assert!(operator.lost > 0 && kept + operator.lost == READS, "{kept}, {}", operator.lost);
 
     // A poll would renew the trace, so its end shows in the room for another one.
     let mut others = [(); 8].map(|()| Operator::new(&workspace).unwrap());
     assert_soon("the trace lapses", || others.iter_mut().all(|it| it.start(Vec::new()).is_ok()));
-    let error = operator.poll(drop).unwrap_err();
+    let error = operator.poll(|_| ()).unwrap_err();
     assert_eq!(error.downcast::<ErrorCode>()?, ErrorCode::NoNode);
     Ok(())
 }

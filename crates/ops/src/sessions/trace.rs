@@ -89,6 +89,7 @@ pub struct Trace<'s> {
     /// When the members may be looked up again; `None` while they are.
     next_lookup: Option<Instant>,
     has_new_member: bool,
+    is_refused: bool,
     ended: HashSet<SessionId>,
     batch: TraceBatch,
 }
@@ -109,6 +110,7 @@ impl Surveyor {
             next_round: Instant::now(),
             next_lookup: Some(Instant::now() + RETRY_INTERVAL),
             has_new_member: false,
+            is_refused: false,
             ended: HashSet::new(),
             batch: TraceBatch::default(),
         };
@@ -131,10 +133,10 @@ impl Trace<'_> {
         (self.feeds.iter().filter(|feed| feed.is_traced()).count(), self.feeds.len())
     }
 
-    /// True if a member is traced, or has answered that it will not be.
+    /// True if a member has answered that it will not be traced.
     #[must_use]
-    pub fn is_reachable(&self) -> bool {
-        self.feeds.iter().any(|feed| feed.member.error.is_none() && feed.stage != Stage::Stopped)
+    pub fn is_refused(&self) -> bool {
+        self.is_refused
     }
 
     /// Takes what has arrived, without waiting.
@@ -330,6 +332,7 @@ impl Trace<'_> {
             }
         }
 
+        self.is_refused |= error.is_lasting() || *error == LinkError::TooManyTraces;
         if error.is_lasting() {
             feed.stage = Stage::Refused;
         }

@@ -113,8 +113,12 @@ impl Scan {
 
 impl Scene<'_> {
     pub(super) fn try_request(&self, trial: &Trial, client: &Client, exchange: &Exchange<'_>) {
+        // A write may have deleted a znode whose ACL it has needed.
+        let has_written = exchange.op.is_write() && exchange.reply.error == 0;
+        let applies = |need: &Need<'_>| has_written || self.exists(need.znode);
+
         visit_operations(exchange.op, exchange.body, self.settings.limits, |operation| {
-            for need in operation.needs.into_iter().flatten() {
+            for need in operation.needs.into_iter().flatten().filter(applies) {
                 self.try_need(trial, client, name_of(operation.op), operation.path, need);
             }
 
@@ -166,7 +170,14 @@ impl Scene<'_> {
     /// An event is sent only to a client that may read its znode.
     fn try_watch(&self, trial: &Trial, client: &Client, path: &str, is_recursive: bool) {
         let need = Need { znode: path, perms: Perms::READ, is_deep: is_recursive };
-        self.try_need(trial, client, WATCH, path, need);
+        if self.exists(path) {
+            self.try_need(trial, client, WATCH, path, need);
+        }
+    }
+
+    /// Only an existing znode gets a new ACL. One that is created later has its creator's.
+    fn exists(&self, path: &str) -> bool {
+        self.tree.node(path).is_some()
     }
 
     fn try_need(
@@ -177,11 +188,6 @@ impl Scene<'_> {
         path: &str,
         Need { znode, perms, is_deep }: Need<'_>,
     ) {
-        // A znode that is created later gets its ACL from its creator.
-        if self.tree.node(znode).is_none() {
-            return;
-        }
-
         let own = trial.acl_of(znode).map(|acl| (znode, acl));
         let below = is_deep.then(|| trial.acls_below(znode)).into_iter().flatten();
         let mut changed =

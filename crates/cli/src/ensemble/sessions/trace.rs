@@ -109,7 +109,7 @@ impl Trace {
 
         match trace.coverage() {
             (_, 0) => return Err(CommandError::new("no server has the id that --member names")),
-            (0, _) if trace.is_reachable() => return Ok(1),
+            (0, _) if trace.is_refused() => return Ok(1),
             (0, _) => return Ok(CommandError::UNAVAILABLE),
             (1, 1) => eprint_line("rookeeper: tracing 1 server"),
             (traced, all) if traced == all => {
