@@ -3,14 +3,17 @@
 //! A file tolerates mistakes because ZooKeeper does. These words have no such history, and a test
 //! would pass with a setting that it has not asked for, so each mistake is an error.
 
-use std::path::PathBuf;
+use std::io;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
 
 use formats::properties::escape;
 
+use crate::address::listen;
 use crate::reports::diagnostics::{explain_unknown_key, why_without_effect};
 use crate::settings::{Setting, Settings};
-use crate::topics::sessions::TICK_TIME;
-use crate::{ConfigError, Origin, ServerConfig, SystemProperties, table};
+use crate::topics::sessions::{self, TICK_TIME};
+use crate::{ConfigError, Dirs, HostEnv, Origin, ServerConfig, SystemProperties, table};
 
 /// The beginnings of the keys that the command chooses, and the reason to refuse them.
 const CHOSEN: [(&[&str], &str); 3] = [
@@ -32,6 +35,15 @@ const CHOSEN_FOR_MEMBERS: [(&[&str], &str); 2] = [
         "the command chooses the ports and their addresses",
     ),
     (&["reconfigEnabled"], "it is always on, for `rookeeper cluster`"),
+];
+
+/// The rest of an ensemble's configuration, with which settings are checked. No port is opened.
+const SOLE_MEMBER: [(&str, &str); 5] = [
+    ("server.1", "127.0.0.1:1:2"),
+    ("clientPort", "3"),
+    ("standaloneEnabled", "false"),
+    ("initLimit", "1"),
+    ("syncLimit", "1"),
 ];
 
 /// Settings whose keys are known, have an effect, and appear once.
@@ -57,7 +69,9 @@ impl Overrides {
             if overrides.has(key) {
                 return Err(setting.invalid("the key is given twice"));
             }
-            check_key(&setting, is_member).map_err(|problem| setting.invalid(problem))?;
+            // After a misspelled key, a password would not be recognized as one.
+            check_key(key, is_member)
+                .map_err(|problem| new_setting(key, "...").invalid(problem))?;
             overrides.0.push(setting);
         }
         Ok(overrides)
@@ -69,6 +83,10 @@ impl Overrides {
         self.0.iter().any(|setting| setting.key == key)
     }
 
+    pub(crate) fn has_prefix(&self, prefix: &str) -> bool {
+        self.0.iter().any(|setting| setting.key.starts_with(prefix))
+    }
+
     /// Sets `key`, unless it is set.
     pub fn set_default(&mut self, key: &str, value: &str) {
         if !self.has(key) {
@@ -76,16 +94,24 @@ impl Overrides {
         }
     }
 
-    /// Checks the values before any server starts, and returns the tick in milliseconds.
+    /// Checks the values before any member of an ensemble starts, and returns the tick in
+    /// milliseconds.
     ///
     /// # Errors
-    /// Returns an error for a value that a standalone server would refuse or replace.
-    pub fn check_values(&self, properties: SystemProperties) -> Result<u32, ConfigError> {
-        let settings = self.apply(Settings::without_file(properties))?;
-        let tick = settings.number(&TICK_TIME);
-        let config = ServerConfig::standalone(&settings, None, 0, PathBuf::new(), tick)?;
+    /// Returns an error for a value that a member would refuse, or replace by its default.
+    pub fn check_for_members(&self, properties: SystemProperties) -> Result<u32, ConfigError> {
+        let mut overrides = self.clone();
+        for (key, value) in SOLE_MEMBER {
+            overrides.set_default(key, value);
+        }
+        let settings = overrides.apply(Settings::without_file(properties))?;
+
+        let dirs = Dirs::at(PathBuf::new(), &settings);
+        let sessions = sessions::read(&settings, settings.number(&TICK_TIME))?;
+        let (listen, ensemble) = listen(&settings, &dirs, &SoleMemberHost)?;
+        ServerConfig::read(&settings, dirs, sessions, listen, ensemble)?;
         settings.check_overrides()?;
-        Ok(config.sessions.tick_time_ms)
+        Ok(sessions.tick_time_ms)
     }
 
     /// The settings as lines of a `zoo.cfg`.
@@ -111,12 +137,28 @@ impl Overrides {
     }
 }
 
+/// The host of [`SOLE_MEMBER`], whose only file is `myid`.
+struct SoleMemberHost;
+
+impl HostEnv for SoleMemberHost {
+    fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
+        path.ends_with("myid").then(|| b"1".to_vec()).ok_or(io::ErrorKind::NotFound.into())
+    }
+
+    fn resolve(&self, _host: &str) -> io::Result<IpAddr> {
+        Err(io::ErrorKind::NotFound.into())
+    }
+
+    fn working_dir(&self) -> &Path {
+        Path::new("")
+    }
+}
+
 fn new_setting(key: &str, value: &str) -> Setting {
     Setting { key: key.to_owned(), value: value.trim().to_owned(), origin: Origin::CommandLine }
 }
 
-fn check_key(setting: &Setting, is_member: bool) -> Result<(), String> {
-    let name = setting.key.as_str();
+fn check_key(name: &str, is_member: bool) -> Result<(), String> {
     // A key with a `*` matches any suffix, also one that would end the key in a file.
     let is_plain = name.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
     let Some(key) = table::find(name).filter(|_| is_plain) else {
@@ -150,8 +192,6 @@ fn describe_unknown(name: &str, is_member: bool) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
     use crate::CommandLine;
 
@@ -179,6 +219,17 @@ mod tests {
     fn the_warning_for_a_key_as_a_property_names_the_operand() {
         let notices = temporary("-Dzookeeper.tickTime=200").unwrap().notices;
         assert!(notices[0].text.ends_with("write tickTime=VALUE, without -D"), "{notices:?}");
+    }
+
+    #[test]
+    fn a_key_of_the_admin_server_turns_it_on() {
+        assert_eq!(temporary("admin.serverPort=0").unwrap().http.admin.unwrap().port, 0);
+        assert_eq!(temporary("tickTime=100").unwrap().http.admin, None);
+    }
+
+    #[test]
+    fn the_value_of_a_misspelled_key_is_not_shown() {
+        assert!(!temporary("ssl.keyStore.pasword=hunter2").unwrap_err().contains("hunter2"));
     }
 
     #[test]

@@ -23,9 +23,11 @@ const DEFAULT_PURGE_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// The commands of `zkServer.sh`, which users also try as the name of a file.
 const SCRIPT_WORDS: [&str; 5] = ["start", "start-foreground", "stop", "restart", "status"];
 
+const ADMIN_SWITCH: &str = "zookeeper.admin.enableServer";
+
 /// The defaults of a temporary server that differ from the usual ones.
 const TEMPORARY_PROPERTIES: [(&str, &str); 4] = [
-    ("zookeeper.admin.enableServer", "false"),
+    (ADMIN_SWITCH, "false"),
     ("zookeeper.rookeeper.consolePort", "off"),
     ("zookeeper.extendedTypesEnabled", "true"),
     ("znode.container.checkIntervalMs", "1000"),
@@ -125,6 +127,10 @@ impl ServerConfig {
         let mut overrides = Overrides::parse(&line.operands, false)?;
         overrides.check_flags(&line.properties)?;
         overrides.set_default(MAX_CLIENT_CNXNS.name, "0");
+        // As in a file, such a key turns the admin server on, and so is not ignored.
+        if overrides.has_prefix("admin.") && line.properties.get(ADMIN_SWITCH).is_none() {
+            overrides.set_default(admin::ENABLE.name, "true");
+        }
 
         let settings = overrides.apply(with_defaults(line, &TEMPORARY_PROPERTIES))?;
         let loopback = Some(Ipv4Addr::LOCALHOST.into());

@@ -182,6 +182,8 @@ fn a_mistake_in_the_arguments_starts_nothing() {
         ("ticktime=100", "did you mean tickTime?"),
         ("tickTime=fast", "write a whole number"),
         ("tickTime=100 minSessionTimeout=5000", "must not be above"),
+        ("cnxTimeout=soon", "write a number"),
+        ("initLimit=0", "above 0"),
         ("clientPort=2181", "chooses the port"),
         ("admin.serverPort=1", "chooses the ports"),
         ("jute.maxbuffer=5", "SERVER_JVMFLAGS"),

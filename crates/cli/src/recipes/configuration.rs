@@ -57,7 +57,15 @@ struct Target {
     root: String,
 
     /// Application and profiles: orders,production. The name `application` holds shared settings.
+    #[arg(value_parser = parse_application)]
     application: String,
+}
+
+fn parse_application(text: &str) -> Result<String, &'static str> {
+    match text.starts_with('/') || text.ends_with('/') {
+        true => Err("this is a name below --root; leave out the slash at its start or end"),
+        false => Ok(text.to_owned()),
+    }
 }
 
 impl Target {

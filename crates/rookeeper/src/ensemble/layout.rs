@@ -43,7 +43,7 @@ impl Settings {
         let line = read_command_line(&[]).map_err(invalid)?;
         let mut settings = Overrides::parse(&arguments.settings, true).map_err(invalid)?;
         settings.set_default("tickTime", "2000");
-        let tick_ms = settings.check_values(line.properties.clone()).map_err(invalid)?;
+        let tick_ms = settings.check_for_members(line.properties.clone()).map_err(invalid)?;
 
         for (key, limit_ms) in LIMITS_MS {
             settings.set_default(key, &limit_ms.div_ceil(tick_ms).max(2).to_string());

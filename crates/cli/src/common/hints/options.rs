@@ -23,6 +23,7 @@ const OF_RELATIVES: &[(&str, &str, &str)] = &[
     ("get ls stat", WATCH, "`rookeeper watch PATH` prints each change"),
     ("tree du find", WATCH, "`rookeeper watch -r PATH` prints each change in a subtree"),
     ("status sessions", WATCH, LIVE_VIEWS),
+    ("top trace", WATCH, "leave it out: this command keeps printing until Ctrl-C"),
     ("get", "-r -R --recursive --prefix", "`rookeeper ls -R PATH` lists a subtree, and `rookeeper export PATH` prints its data"),
     ("delete watch", "--prefix", "-r includes the subtree"),
     ("ls", "-l -a", "`rookeeper du PATH` shows the size of each child, and `rookeeper stat PATH` the metadata of one"),

@@ -1,6 +1,6 @@
 //! Hints for slips in paths, addresses and credentials.
 
-use formats::connect_string::SRV_PREFIX;
+use formats::connect_string::{SRV_PREFIX, split_chroot};
 use rookeeper_client::Server;
 
 /// A server accepts every password of the scheme `digest`, so the usual cause is a missing scheme.
@@ -41,8 +41,11 @@ pub(crate) fn for_path(text: &str) -> Option<&'static str> {
 pub fn check_servers(text: &str) -> Result<(), &'static str> {
     let text = text.trim();
     let host = text.split('/').next().unwrap_or_default();
+    let chroot = split_chroot(text).1;
 
-    if text.starts_with(SRV_PREFIX) || host.contains(',') {
+    if chroot.len() > 1 && chroot.ends_with('/') && !chroot.starts_with("//") {
+        Err("a chroot is a path; leave out the slash at the end")
+    } else if text.starts_with(SRV_PREFIX) || host.contains(',') {
         Ok(())
     } else if host.strip_prefix(':').unwrap_or(host).parse::<u16>().is_ok_and(|port| port > 0) {
         // A resolver would take the number for an IPv4 address.
