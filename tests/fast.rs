@@ -55,6 +55,7 @@ mod commands {
     }
 
     mod subtrees {
+        mod acls;
         mod applications;
         mod cleanup_undo;
         mod copies;

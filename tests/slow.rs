@@ -52,6 +52,7 @@ mod commands {
     }
 
     mod subtrees {
+        mod acls_beside_java;
         mod beside_clients;
         mod copies_beside_java;
         mod full_memory;

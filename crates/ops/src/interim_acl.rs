@@ -50,6 +50,10 @@ impl OwnIdentity {
         Ok(OwnIdentity { client: client.clone(), ids, random_login: Once::new() })
     }
 
+    pub(crate) fn into_ids(self) -> Vec<Id<'static>> {
+        self.ids
+    }
+
     /// Returns `acl` with what lets this client use `perms` and set the final ACL.
     ///
     /// Other clients may have the same address, so that stands only for data that all can read,

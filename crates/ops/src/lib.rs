@@ -5,6 +5,7 @@
 //! - `subtree/`: walks, copies, deletes and exports subtrees. Its walk and its writes serve all.
 //! - `undo/`: plans and applies the return of a subtree to an earlier moment.
 //! - `sessions/`: lists, traces and closes the sessions of other clients.
+//! - `acl/`: lists, saves and changes the ACLs of a subtree.
 //! - `space/`: measures subtrees, finds old znodes and deletes them.
 //! - `permissions`: checks what a plan needs before its first write.
 //! - `session`, `local`: open a session, also as an operator of the member on this machine.

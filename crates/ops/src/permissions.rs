@@ -134,7 +134,7 @@ async fn is_granted(client: &Client, path: &str, perm: i32) -> CommandResult<boo
         Perms::CREATE => client.multi().create(Create::new(&child, b"")),
         Perms::DELETE => client.multi().delete(Delete::new(&child)),
         Perms::WRITE => client.multi().set(Set::new(path, b"")),
-        _ => return may_set_acl(client, path).await,
+        _ => return try_set_acl(client, path, &[Acl::world(0)]).await,
     };
 
     // Two contradictory checks roll the write back.
@@ -144,9 +144,41 @@ async fn is_granted(client: &Client, path: &str, perm: i32) -> CommandResult<boo
     }
 }
 
+/// Tells whether `acl` would give `perm` to the client. The trial creates a child of `path` and is
+/// rolled back, so there is no answer where the client cannot create one.
+pub(crate) async fn would_grant(
+    client: &Client,
+    path: &str,
+    acl: &[Acl<'static>],
+    perm: i32,
+) -> CommandResult<Option<bool>> {
+    // A multi can try WRITE, but not ADMIN.
+    let holders = acl.iter().filter(|entry| entry.perms & perm != 0);
+    let acl = Vec::from_iter(holders.map(|it| Acl { perms: Perms::WRITE, id: it.id.clone() }));
+
+    if acl.is_empty() {
+        return Ok(None);
+    }
+
+    let child = interim_child(path);
+    let multi =
+        client.multi().create(Create::new(&child, b"").acl(&acl)).set(Set::new(&child, b""));
+    match multi.check(path, 0).check(path, 1).await {
+        Err(MultiError::Part { part: 1, code: ErrorCode::NoAuth }) => Ok(Some(false)),
+        Err(MultiError::Part { part, .. }) => Ok((part > 1).then_some(true)),
+        tried => tried.for_path(path).map(|_| None),
+    }
+}
+
+/// True if the client may set an ACL on `path`. Fails if `acl` is invalid.
+///
 /// No multi holds a setACL, so this one has a version that takes four billion changes to reach.
-async fn may_set_acl(client: &Client, path: &str) -> CommandResult<bool> {
-    let tried = client.set_acl(path, &[Acl::world(0)]).version(-2).await.for_path(path);
+pub(crate) async fn try_set_acl(
+    client: &Client,
+    path: &str,
+    acl: &[Acl<'_>],
+) -> CommandResult<bool> {
+    let tried = client.set_acl(path, acl).version(-2).await.for_path(path);
     match tried.as_ref().map_err(|error| error.code) {
         Err(Some(ErrorCode::NoAuth)) => Ok(false),
         Err(Some(ErrorCode::BadVersion | ErrorCode::NoNode)) => Ok(true),

@@ -23,6 +23,7 @@ const ROWS: &[Row] = &[
     ("diff", ("/a /d", ""), ("/a /d/b", 1, "! .\n< /b\n")),
     ("export", ("--json /a a.json", "{\"exported\":2,"), ("/a --counters --no-counters", 2, "")),
     ("import", ("--json a.json /e", "{\"imported\":2,"), ("none /f", 1, "")),
+    ("acl", ("get /a", "/a  world:anyone:cdrwa\n"), ("set /none world:anyone:r", 1, "")),
     ("delete", ("-r /e", ""), ("/a", 1, "")),
     ("lock", ("/lock -- echo held", "held\n"), ("/lock", 2, "")),
     ("elect", ("/elect -- echo leads", "leads\n"), ("/elect -- ./none", 127, "")),

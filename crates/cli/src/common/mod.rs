@@ -2,7 +2,7 @@
 //!
 //! - `connection/`, `admin_port`: resolve `--server`, `--config`, TLS and SASL into a target.
 //! - `local`, `server_config`, `owner`: find the server on this machine, and act as its user.
-//! - `runtime`, `session`, `sync`: the event loop, and the session of a command.
+//! - `runtime`, `session`, `sync`, `surveyor`: the event loop, and the sessions of a command.
 //! - `input`, `output`, `dump`: files to read, results as text or JSON, and progress.
 //! - `duration`, `hints/`, `completion`: the units of options, wrong guesses, and the Tab key.
 
@@ -20,6 +20,7 @@ pub mod owner;
 pub mod runtime;
 pub mod server_config;
 pub mod session;
+pub(crate) mod surveyor;
 pub(crate) mod sync;
 
 use std::sync::OnceLock;

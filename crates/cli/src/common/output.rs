@@ -91,6 +91,17 @@ impl PathPrinter {
             self.text.push('\n');
         }
 
+        self.flush_if_full();
+    }
+
+    /// Adds any JSON value to the array, on a line of its own.
+    pub(crate) fn push_json_line(&mut self, json: &str) {
+        self.text += if std::mem::take(&mut self.is_first) { "\n" } else { ",\n" };
+        self.text += &escape_json(json);
+        self.flush_if_full();
+    }
+
+    fn flush_if_full(&mut self) {
         if self.text.len() >= PathPrinter::PIECE_BYTES {
             self.flush();
         }

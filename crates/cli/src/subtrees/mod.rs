@@ -1,5 +1,6 @@
 //! The subcommands for subtrees. The shell runs most of them too.
 
+mod acl;
 mod cleanup;
 pub(crate) mod context;
 pub(crate) mod copy;
@@ -25,4 +26,5 @@ crate::common::family! {
     Diff(WithOptions<diff::Diff>),
     Export(WithOptions<export::Export>),
     Import(WithOptions<import::Import>),
+    Acl(acl::Acl),
 }

@@ -18,28 +18,28 @@ const COMPRESSIONS: [(&[u8], &str); 4] = [
     (b"BZh", "bzip2"),
 ];
 
-/// Checks that a file which starts with `head` can be an export.
+/// Checks that a file which starts with `head` can come from the command `writer`.
 ///
 /// # Errors
 /// Says what the file is instead, and what to do with it.
-pub(super) fn check(head: &[u8]) -> Result<(), String> {
+pub(super) fn check(head: &[u8], writer: &str) -> Result<(), String> {
     if head.starts_with(GZIP_MAGIC) {
         // Decompression fails where `head` ends, and what it has yielded until then is enough.
         let mut content = Vec::new();
         let _ = GzDecoder::new(head).take(UNPACKED_BYTES_MAX).read_to_end(&mut content);
-        return Err(identify(&content).unwrap_or_else(|| describe_compressed("gzip")));
+        return Err(identify(&content, writer).unwrap_or_else(|| describe_compressed("gzip")));
     }
     if let Some((_, name)) = COMPRESSIONS.iter().find(|(magic, _)| head.starts_with(magic)) {
         return Err(describe_compressed(name));
     }
-    if let Some(description) = identify(head) {
+    if let Some(description) = identify(head, writer) {
         return Err(description);
     }
 
     match decode_leniently(head)?.trim_start().chars().next() {
         None | Some('[') => Ok(()),
         Some(first) => Err(format!(
-            "the file starts with {first:?}, so it is not a JSON array, as `rookeeper export` writes"
+            "the file starts with {first:?}, so it is not a JSON array, as `{writer}` writes"
         )),
     }
 }
@@ -49,7 +49,7 @@ fn describe_compressed(name: &str) -> String {
 }
 
 /// Describes a file that holds znodes in another format.
-fn identify(head: &[u8]) -> Option<String> {
+fn identify(head: &[u8], writer: &str) -> Option<String> {
     let kind = match head {
         [b'Z', b'K', b'S', b'N', ..] => "a snapshot, which `rookeeper snapshot` reads",
         [b'Z', b'K', b'L', b'G', ..] => "a transaction log, which `rookeeper txnlog` reads",
@@ -60,7 +60,7 @@ fn identify(head: &[u8]) -> Option<String> {
             let tool = find_tool(&decode_lossy(head))?;
             return Some(format!(
                 "the file is an export of {tool}, whose format differs from that of \
-                 `rookeeper export`; load it with {tool}"
+                 `{writer}`; load it with {tool}"
             ));
         }
     };

@@ -4,6 +4,7 @@
 //! - `batch`: sends writes in multis, for copies, deletions, cleanups and undos.
 //! - `plan`, `target`, `write`, `counters`: make a copy. `delete` and `moving` remove a subtree.
 
+pub(crate) mod array_file;
 pub(crate) mod batch;
 mod compare;
 pub(crate) mod counters;

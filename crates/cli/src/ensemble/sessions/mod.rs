@@ -9,30 +9,23 @@ mod trace;
 mod trace_line;
 
 use std::process::ExitCode;
-use std::time::Duration;
 
 use command::{CommandError, CommandResult, eprint_line};
 use formats::escape::escape_field;
-use ops::members::Seeds;
 use ops::sessions::{Problem, SessionRow, Survey, Surveyor, parse_session_id};
 use rookeeper_client::{ErrorCode, SessionId};
 use serde_json::{Value, json};
 
 use self::selection::Selection;
-use crate::common::connection::ConnectionOptions;
 use crate::common::output::CommandOutput;
 use crate::common::runtime::run_client;
 use crate::common::session::Options;
+use crate::common::surveyor::{SUPERUSER_ADVICE, new_surveyor};
 
 pub(super) use self::top::Top;
 pub(super) use self::trace::Trace;
 
-/// How long one server may take for one request, unless `--timeout` is given.
-const TIMEOUT: Duration = Duration::from_secs(5);
 const TIMEOUT_HELP: &str = "Seconds to wait for each server [default: 5]";
-
-const SUPERUSER_ADVICE: &str = "run this command on that server with --config zoo.cfg, or \
-     authenticate with --auth digest:USER:PASSWORD, SASL or --key-store";
 
 /// List the sessions of all members, or close or disconnect one.
 ///
@@ -155,11 +148,6 @@ impl Target {
         let name = format!("session {}{client}", row.id);
         Ok((row, name))
     }
-}
-
-fn new_surveyor(connection: &ConnectionOptions) -> CommandResult<Surveyor> {
-    let seeds = Seeds::new(&connection.server, connection.servers()?, &connection.settings);
-    Ok(Surveyor::new(connection.inspector(TIMEOUT), seeds))
 }
 
 fn to_json(survey: &Survey, total: usize) -> Value {

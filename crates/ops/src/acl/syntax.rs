@@ -37,7 +37,39 @@ pub fn parse_usable_entry(text: &str) -> Result<Acl<'static>, String> {
 
 /// Parses `scheme:id:cdrwa,...`, and rejects what [`parse`] would skip or what can match no client.
 pub fn parse_strictly(text: &str) -> Result<Vec<Acl<'static>>, String> {
-    text.split(',').map(parse_usable_entry).collect()
+    split_entries(text).into_iter().map(parse_usable_entry).collect()
+}
+
+/// Like [`parse_strictly`], for the ACL of znodes that are in use. It also rejects a name after
+/// `auth`, which servers ignore: the znodes would belong to the caller, and not to that user.
+pub fn parse_replacement(text: &str) -> Result<Vec<Acl<'static>>, String> {
+    let acl = parse_strictly(text)?;
+    match acl.iter().find(|entry| entry.id.scheme() == "auth" && !entry.id.name().is_empty()) {
+        None => Ok(acl),
+        Some(entry) => Err(format!(
+            "`auth` takes no name, because it stands for your own logins; write auth::{}",
+            letters(entry.perms)
+        )),
+    }
+}
+
+/// Splits at the commas, except those between the attributes of a certificate's subject.
+fn split_entries(text: &str) -> Vec<&str> {
+    let mut entries = Vec::new();
+    let mut start = 0;
+    for (comma, _) in text.match_indices(',') {
+        let entry = &text[start..comma];
+
+        // A subject that lacks its permissions must not swallow the next entry.
+        let next_key = text[comma..].split(['=', ':']).next().unwrap_or_default();
+        let is_attribute = text[comma + next_key.len()..].starts_with('=');
+        if !(entry.starts_with("x509:") && is_attribute) {
+            entries.push(entry);
+            start = comma + 1;
+        }
+    }
+    entries.push(&text[start..]);
+    entries
 }
 
 /// Describes a `digest` entry that has a password in place of its hash. Servers accept such an
@@ -97,6 +129,15 @@ mod tests {
         assert_eq!(acl[1].id, Id::new("digest", "a:b="));
         assert_eq!(inspect::acl::text(&acl[1]), "digest:a:b=:r");
         assert_eq!(letters(Perms::READ | Perms::CREATE), "cr");
+    }
+
+    #[test]
+    fn a_subject_may_have_commas() {
+        let acl = parse_strictly("ip:::1:r,x509:CN=app,O=shop:rw,world:anyone:r").unwrap();
+        let names = Vec::from_iter(acl.iter().map(|entry| entry.id.name()));
+        assert_eq!(names, ["::1", "CN=app,O=shop", "anyone"]);
+        assert!(parse_strictly("x509:CN=app,O=shop").is_err());
+        assert!(parse_strictly("x509:CN=app,world:anyone:r").is_err());
     }
 
     // C-147
