@@ -69,6 +69,7 @@ mod console {
     mod proxy;
     mod space;
     mod subtrees;
+    mod trace;
 }
 
 mod deploy {

@@ -6,7 +6,7 @@ use anyhow::{Result, bail, ensure};
 use harness::ensemble::Ensemble;
 use harness::processes::browser;
 use harness::script::{self, Target};
-use harness::{Kind, Release, Server, Settings};
+use harness::{Kind, Release, Server, Settings, admin};
 
 /// The time limit for all scenarios of a program. Each wait of a scenario has a deadline of its
 /// own, so this limit must not judge the speed of a browser on a busy machine.
@@ -69,6 +69,16 @@ fn console_lists_and_closes_sessions_without_a_configuration() -> Result<()> {
     let mut arguments = [port, port + 1, ensemble_port].map(|it| it.to_string()).to_vec();
     arguments.push(folder.path().display().to_string());
     run("sessions.js", &arguments, &mut Mocks, 6)
+}
+
+/// C-258
+#[test]
+fn console_traces_a_session_and_a_subtree() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let limits = admin::limits_line(folder.path(), "closed path=/root/app/limited deny\n")?;
+    let mut server = admin::start(Kind::rookeeper(), &limits)?;
+    server.run(["create", "/root", ""]).expect_exit(0);
+    run("trace.js", &[server.addr().to_string()], &mut server, 9)
 }
 
 #[test]

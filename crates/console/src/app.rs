@@ -142,7 +142,9 @@ impl App {
         let tab = guard::text(headers, &TAB).to_owned();
         let length = guard::text(headers, &httpd::header::CONTENT_LENGTH).parse::<u64>();
         let bytes_max = match operation {
-            "open" | "close" | "cluster" | "series" | "member" | "digest" => SESSIONLESS_BYTES_MAX,
+            "open" | "close" | "trace-stop" | "cluster" | "series" | "member" | "digest" => {
+                SESSIONLESS_BYTES_MAX
+            }
             "import" | "preview-import" | "set" | "create" => self.upload_bytes_max,
             _ => BODY_BYTES_MAX,
         };

@@ -22,6 +22,7 @@ const FILES: &[(&str, &str)] = embed! {
     "shell/account.js" "shell/ensembles.js" "shell/header.js" "shell/theme.js"
     "space/chart.js" "space/cleanup.js" "space/job.js" "space/model.js" "space/page.js"
     "space/view.js" "space/zh.js"
+    "trace/line.js" "trace/view.js" "trace/zh.js"
     "tree/model.js" "tree/page.js" "tree/search.js" "tree/view.js"
     "tree/label.js" "tree/selection.js" "znode/align.js" "znode/charset.js"
     "znode/acl.js" "znode/change.js" "znode/codec.js" "znode/create.js" "znode/data.js"

@@ -15,7 +15,7 @@
 //!   if the servers are known to be Rookeeper; otherwise users of its own machine have that too.
 //! - Ensembles share only the port and the access token. The URL of a request selects one.
 //! - It sets no lasting watch, and sends only pings, `srvr` and `mntr` while no page asks for more.
-//! - Connections, sessions, request bodies and subtree operations are bounded.
+//! - Connections, sessions, request bodies, traces and subtree operations are bounded.
 
 mod api;
 mod app;

@@ -66,6 +66,7 @@ module.exports = {
       ["/sessions", ".sessions-page td"],
       ["/tree/app", ".data"],
       ["/tree/app?history", ".change"],
+      ["/tree/app?trace", ".trace .state"],
       ["/search", ".search-page input"],
       ["/space/app", ".space-page .summary"],
       ["/recipes", ".recipes-page .state strong"],

@@ -11,6 +11,7 @@ mod diff;
 mod extent;
 mod helpers;
 mod history;
+mod lease;
 mod member;
 mod names;
 mod search;
@@ -20,6 +21,7 @@ mod sources;
 mod space;
 mod subtree;
 mod timeline;
+mod trace;
 mod tree;
 mod visibility;
 mod znode;
@@ -36,6 +38,7 @@ pub(crate) use self::arguments::Arguments;
 use self::cluster::Cluster;
 use self::sessions::Surveyors;
 use self::space::Space;
+use self::trace::Traces;
 use crate::error::ApiError;
 use crate::limits::Limits;
 use crate::monitor::Monitor;
@@ -61,6 +64,7 @@ pub(crate) struct Api {
     tabs: Tabs,
     cluster: Cluster,
     surveyors: Surveyors,
+    traces: Traces,
     space: Space,
     /// Subtree operations hold the subtree in memory, so one runs at a time.
     subtree_turn: Semaphore,
@@ -87,6 +91,7 @@ impl Api {
             tabs: Tabs::default(),
             cluster,
             surveyors: Surveyors::default(),
+            traces: Traces::default(),
             space: Space::default(),
             subtree_turn: Semaphore::new(1),
             batch_turn: Semaphore::new(1),
@@ -114,7 +119,12 @@ impl Api {
             "close" => {
                 self.tabs.close(tab);
                 self.surveyors.remove(tab);
+                self.traces.stop(tab, None);
                 self.space.close_tab(tab);
+                return Ok(json!({}));
+            }
+            "trace-stop" => {
+                self.traces.stop(tab, Some(arguments.number("trace")?));
                 return Ok(json!({}));
             }
             "cluster" => return Ok(self.cluster.status(arguments.flag("withMetrics")).await),
@@ -168,6 +178,8 @@ impl Api {
             "identities" => session::identities(client).await,
             "word" => self.cluster.word(client, arguments).await,
             "sessions" => self.list_sessions(tab, client, arguments).await,
+            "trace-start" => self.start_trace(tab, client, arguments).await,
+            "trace-poll" => self.traces.poll(tab, arguments.number("trace")?).await,
             "stats" => tree::stats(client, arguments).await,
             "children" => tree::children(client, arguments, limits).await,
             "scan" => tree::scan(client, arguments, limits).await,

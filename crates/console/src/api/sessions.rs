@@ -16,8 +16,8 @@ use crate::error::ApiError;
 const ROWS_MAX: usize = 200;
 const PATHS_MAX: usize = 10;
 
-/// Each has a connection to every member. Together with the tabs, they stay below the 60 that a
-/// server allows one address by default.
+/// Each has a connection to every member. Together with the tabs and the traces, they stay below
+/// the 60 that a server allows one address by default.
 const SURVEYORS_MAX: usize = 8;
 
 /// A tab that has not asked for this long has left the page.
@@ -142,7 +142,7 @@ async fn owner_of(client: &Client, path: &str) -> Option<SessionId> {
     find_owner(client, path).await.ok().map(|(owner, _)| owner)
 }
 
-fn session_id(arguments: &Arguments) -> Result<SessionId, ApiError> {
+pub(super) fn session_id(arguments: &Arguments) -> Result<SessionId, ApiError> {
     parse_session_id(arguments.text("id")?).map_err(ApiError::invalid)
 }
 

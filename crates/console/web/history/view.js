@@ -47,7 +47,8 @@ export function showHistory(root, path, signal, onWrite) {
   const [body, periods] = [h("div", { class: "stack" }), select(PERIODS, period)];
   const undo = button(t("Undo to…"), () => undoSubtree(path, undefined, onDone));
   [periods.ariaLabel, periods.onchange, undo.hidden] = [t("Period"), load, true];
-  fill(root, znodeHeader(path, h("div", { class: "actions" }, periods, button(t("Refresh"), load), undo), true), body);
+  const actions = h("div", { class: "actions" }, periods, button(t("Refresh"), load), undo);
+  fill(root, znodeHeader(path, actions, "history"), body);
 
   function onDone() {
     // The reload removes the button of a change, which would drop the focus.

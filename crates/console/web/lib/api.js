@@ -98,6 +98,8 @@ import { ensembleName } from "./session.js";
  * @property {number | null} [bytesInPerSecond]
  * @property {number | null} [bytesOutPerSecond]
  * @property {number | null} [requests]
+ * @property {Record<string, number> | null} [errors] Those of its connection so far, by name.
+ * @property {number | null} [errorsPerSecond]
  * @property {number | null} [queued]
  * @property {number | null} [watches]
  * @property {number | null} [ephemerals]
@@ -109,6 +111,39 @@ import { ensembleName } from "./session.js";
  *
  * @typedef {{ path: string, readsPerSecond: number, writesPerSecond: number }} PathRow
  * @typedef {{ sessions: SessionRow[], total: number, paths: PathRow[], problems: string[], isDenied: boolean }} Survey
+ *
+ * @typedef {object} AclRefusal
+ * @property {string} permission
+ * @property {string} znode
+ * @property {string[]} acl Its first entries.
+ * @property {number} entryCount
+ * @property {boolean} wrongPassword
+ *
+ * @typedef {object} TraceRow Its paths are the server's, without regard to the console's chroot.
+ * @property {number} timeMs
+ * @property {MaybeNumber} member
+ * @property {MaybeText} session
+ * @property {MaybeText} address
+ * @property {string[]} identities
+ * @property {"request" | "watch" | "session" | "limit"} kind
+ * @property {string} operation
+ * @property {MaybeText} path
+ * @property {string} result
+ * @property {number} [latencyMs] Only a request has it, and the sizes.
+ * @property {number} [bytesIn]
+ * @property {number} [bytesOut]
+ * @property {{ count: number, operations: string[] }} [multi]
+ * @property {string} [detail]
+ * @property {AclRefusal} [refusal]
+ * @property {string[]} [limits]
+ *
+ * @typedef {object} TraceNews
+ * @property {TraceRow[]} rows The newest lines since the last poll, the oldest first.
+ * @property {number} skipped The lines between the last poll and those.
+ * @property {{ timeMs: number, text: string, isRecovery: boolean }[]} notices The latest of each member.
+ * @property {boolean} isDenied
+ * @property {[number, number] | null} coverage The traced members, and all. Null while the trace starts.
+ * @property {boolean} hasFailed True if no member has started the trace.
  *
  * @typedef {object} PastChange
  * @property {string} zxid
@@ -170,6 +205,7 @@ import { ensembleName } from "./session.js";
  *   sessions: Survey, "close-session": SessionRow, history: Timeline, undo: UndoPlan,
  *   "space-scan": { job: number }, "space-plan": { job: number }, "space-apply": { job: number },
  *   "space-prepare": { undo: string }, "space-poll": JobStatus, "space-cancel": JobStatus,
+ *   "trace-start": { trace: number }, "trace-poll": TraceNews, "trace-stop": {},
  * }} Replies
  */
 
@@ -269,8 +305,9 @@ async function post(operation, body, signal) {
   const headers = { "Content-Type": "application/json", "X-Rookeeper-Tab": currentTab() ?? "" };
   const token = sessionStorage.getItem("token");
   if (token) headers["Authorization"] = `Bearer ${token}`;
-  // A page that is closing must still be able to cancel its job.
-  const request = { method: "POST", headers, body: JSON.stringify(body), keepalive: operation === "space-cancel" };
+  // A page that is closing must still be able to cancel its job, or stop its trace.
+  const keepalive = operation === "space-cancel" || operation === "trace-stop";
+  const request = { method: "POST", headers, body: JSON.stringify(body), keepalive };
   let response, text;
   try {
     response = await fetch(`api/${operation}`, { ...request, signal: AbortSignal.any([deadline, signal ?? deadline]) });

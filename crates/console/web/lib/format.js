@@ -26,6 +26,9 @@ export const dateTime = (ms) => (ms > 0 ? new Date(ms).toLocaleString("sv") : NO
 /** The local hour and minute. @param {number} ms */
 export const clockTime = (ms) => new Date(ms).toLocaleTimeString("sv", { timeStyle: "short" });
 
+/** The local time, to the millisecond. @param {number} ms */
+export const preciseTime = (ms) => `${new Date(ms).toTimeString().slice(0, 8)}.${String(ms % 1000).padStart(3, "0")}`;
+
 /** A length of time in its two largest units. @param {number} ms */
 export function duration(ms) {
   const seconds = Math.floor(ms / 1000);

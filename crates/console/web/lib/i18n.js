@@ -6,14 +6,17 @@ import recipes from "../recipes/zh.js";
 import sessions from "../sessions/zh.js";
 import shell from "../shell/zh.js";
 import space from "../space/zh.js";
+import trace from "../trace/zh.js";
 import tree from "../tree/zh.js";
 import znode from "../znode/zh.js";
 import lib from "./zh.js";
 
 const STORAGE_KEY = "language";
 
+const FOLDERS = [cluster, changes, lib, recipes, sessions, shell, space, trace, tree, znode];
+
 /** @type {Map<string, string>} */
-const CHINESE = new Map([cluster, changes, lib, recipes, sessions, shell, space, tree, znode].flatMap(Object.entries));
+const CHINESE = new Map(FOLDERS.flatMap(Object.entries));
 
 /** The user's choice, or else the first of the browser's languages that the console has. */
 export const language =

@@ -22,6 +22,9 @@ export const spaceUrl = (path, metric) => `#/space${encodePath(path)}${metric ==
 /** @param {string} path */
 export const historyUrl = (path) => `${znodeUrl(path)}?history`;
 
+/** @param {string} path */
+export const traceUrl = (path) => `${znodeUrl(path)}?trace`;
+
 /** @param {string} id */
 export const sessionUrl = (id) => `#/sessions/${encodeURIComponent(id)}`;
 

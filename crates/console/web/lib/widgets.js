@@ -5,7 +5,7 @@ import { number, visible } from "./format.js";
 import { t } from "./i18n.js";
 import { translateMessage } from "./messages.js";
 import { ancestors, decodePath, nameOf } from "./paths.js";
-import { historyUrl, sessionUrl, spaceUrl, znodeUrl } from "./routes.js";
+import { historyUrl, sessionUrl, spaceUrl, traceUrl, znodeUrl } from "./routes.js";
 
 /** @import { Child } from "./dom.js" */
 
@@ -48,12 +48,16 @@ export function showError(slot, error) {
 export const znodeLink = (path, label = path) =>
   h("a", { href: znodeUrl(path), class: "mono", title: visible(path) }, visible(decodePath(label)));
 
-/** The path of a znode, its actions and its tabs. @param {string} path @param {Child} actions */
-export function znodeHeader(path, actions, isHistory = false) {
+/**
+ * The path of a znode, its actions and its tabs.
+ * @param {string} path @param {Child} actions @param {"current" | "history" | "trace"} [shown]
+ */
+export function znodeHeader(path, actions, shown = "current") {
   const crumbs = [...ancestors(path), path].flatMap((it, depth) => [depth > 1 && "/", znodeLink(it, nameOf(it))]);
   const tabs = [
-    h("a", { href: znodeUrl(path), "aria-current": !isHistory && "page" }, t("Current")),
-    h("a", { href: historyUrl(path), "aria-current": isHistory && "page" }, t("History")),
+    h("a", { href: znodeUrl(path), "aria-current": shown === "current" && "page" }, t("Current")),
+    h("a", { href: historyUrl(path), "aria-current": shown === "history" && "page" }, t("History")),
+    h("a", { href: traceUrl(path), "aria-current": shown === "trace" && "page" }, t("Trace")),
     h("a", { href: spaceUrl(path) }, t("Space")),
   ];
   return h("header", {}, h("h1", {}, crumbs), actions, h("nav", { "aria-label": t("Znode") }, tabs));

@@ -5,6 +5,7 @@ export default {
   "Loading…": "加载中…",
   "Current": "当前",
   "History": "历史",
+  "Trace": "跟踪",
   "Znode": "节点",
   "Showing {shown} of {total}.": "共 {total} 项，显示 {shown} 项。",
   "Session": "会话",

@@ -20,5 +20,13 @@ export const sessionBadge = ({ id, state }) =>
 export const identitiesOf = ({ identities }) =>
   h("div", { class: "mono" }, identities?.length ? identities.map((it) => h("div", {}, visible(it))) : "–");
 
+/** The most frequent first. @param {import("../lib/api.js").SessionRow} row */
+export function errorsOf({ errors }) {
+  if (!errors) return "–";
+  const counts = Object.entries(errors).sort((one, other) => other[1] - one[1]);
+  const badges = counts.map(([name, count]) => badge(`${name} ${number(count)}`, "bad"));
+  return badges.length > 0 ? h("div", { class: "badges" }, badges) : "0";
+}
+
 /** @param {number | null | undefined} value */
 export const byteRate = (value) => (typeof value === "number" ? bytes(Math.round(value)) : number(value));

@@ -1,19 +1,33 @@
-// One session: its client, its znodes, and the button that closes it.
+// One session: its client, its trace, its znodes, and the button that closes it.
 
 import { call } from "../lib/api.js";
 import { Dialog } from "../lib/dialog.js";
-import { h } from "../lib/dom.js";
+import { fill, h, patch } from "../lib/dom.js";
 import { dateTime, number, visible } from "../lib/format.js";
 import { t } from "../lib/i18n.js";
 import { canWrite } from "../lib/session.js";
 import { button, card, emptyState, facts, notice, toast, truncation } from "../lib/widgets.js";
-import { byteRate, identitiesOf, serverPathLink, sessionBadge } from "./cells.js";
+import { traceCard } from "../trace/view.js";
+import { byteRate, errorsOf, identitiesOf, serverPathLink, sessionBadge } from "./cells.js";
 import { ROWS_MAX } from "./model.js";
 
 /** @import { SessionsModel } from "./model.js" */
 
+/**
+ * Returns the function that draws the model. The trace stays in place between the parts that it redraws.
+ * @param {SessionsModel} model @param {string} id @param {HTMLElement} content @param {AbortSignal} signal
+ */
+export function sessionView(model, id, content, signal) {
+  const [summary, columns] = [h("div"), h("div", { class: "columns" })];
+  return () => {
+    if (!summary.isConnected) fill(content, summary, traceCard({ id }, signal), columns);
+    patch(summary, describeSession(model, id));
+    patch(columns, describePaths(model, id));
+  };
+}
+
 /** @param {SessionsModel} model @param {string} id */
-export function describeSession(model, id) {
+function describeSession(model, id) {
   const [row] = model.rows;
   const name = h("span", { class: "mono" }, visible(id));
   const title = h("span", {}, t("Session"), " ", name, " ", row && sessionBadge(row));
@@ -25,16 +39,18 @@ export function describeSession(model, id) {
         t("No connection is known"),
         t("The session has ended, is reconnecting, or is on a server that does not report it."),
       );
+  const tools = [h("a", { href: "#/sessions" }, t("All sessions")), close];
+  return card(title, tools, row ? listFacts(model, row) : absent);
+}
+
+/** @param {SessionsModel} model @param {string} id */
+function describePaths(model, id) {
+  const [row] = model.rows;
   const ephemerals = row?.ephemeralPaths ?? model.ephemerals.get(id);
   const watches = row?.watchPaths ?? model.watches.get(id);
   return [
-    card(title, [h("a", { href: "#/sessions" }, t("All sessions")), close], row ? listFacts(model, row) : absent),
-    h(
-      "div",
-      { class: "columns" },
-      card(t("Ephemeral znodes"), [], listPaths(ephemerals, row?.ephemerals, t("No ephemeral znodes are known"))),
-      card(t("Watches"), [], listPaths(watches, row?.watches, t("No watches are known"))),
-    ),
+    card(t("Ephemeral znodes"), [], listPaths(ephemerals, row?.ephemerals, t("No ephemeral znodes are known"))),
+    card(t("Watches"), [], listPaths(watches, row?.watches, t("No watches are known"))),
   ];
 }
 
@@ -60,6 +76,8 @@ function listFacts({ connections }, row) {
     [t("Idle"), seconds(row.idleMs)],
     [t("Requests"), number(row.requests)],
     [t("Requests/s"), number(row.requestsPerSecond)],
+    [t("Errors"), errorsOf(row)],
+    [t("Errors/s"), number(row.errorsPerSecond)],
     [t("In/s"), byteRate(row.bytesInPerSecond)],
     [t("Out/s"), byteRate(row.bytesOutPerSecond)],
     [t("Queued"), number(row.queued)],

@@ -22,8 +22,8 @@ import {
   truncation,
   znodeLink,
 } from "../lib/widgets.js";
-import { byteRate, identitiesOf, serverPathLink, sessionBadge } from "./cells.js";
-import { describeSession } from "./detail.js";
+import { byteRate, errorsOf, identitiesOf, serverPathLink, sessionBadge } from "./cells.js";
+import { sessionView } from "./detail.js";
 import { ROWS_MAX, SessionsModel } from "./model.js";
 
 /** @import { SessionRow } from "../lib/api.js" */
@@ -36,6 +36,7 @@ const TRAFFIC_HEADINGS = [t("Path"), numeric(t("Reads/s")), numeric(t("Writes/s"
 const ORDERS = {
   requests: t("Most requests"),
   bytes: t("Most bytes"),
+  errors: t("Most errors"),
   watches: t("Most watches"),
   ephemerals: t("Most ephemerals"),
 };
@@ -53,7 +54,7 @@ export function sessionsPage(root, route, signal) {
     update,
     (error) => showError(problems, error),
   );
-  const draw = id ? () => patch(content, describeSession(model, id)) : overview(model, content, refresh, signal);
+  const draw = id ? sessionView(model, id, content, signal) : overview(model, content, refresh, signal);
   fill(root, problems, content);
   async function update() {
     await model.refresh(signal);
@@ -81,7 +82,7 @@ function controls(model, refresh) {
 
 /** @param {SessionsModel} model @param {HTMLElement} content @param {() => void} refresh @param {AbortSignal} signal */
 function overview(model, content, refresh, signal) {
-  const [list, columns] = [h("div"), h("div", { class: "columns" })];
+  const [list, columns] = [h("div", { class: "session-list" }), h("div", { class: "columns" })];
   /** @type {{ query: string, rows: SessionRow[] }} */
   let shown = { query: "", rows: [] };
   return () => {
@@ -126,10 +127,12 @@ function listSessions({ survey, filter }, rows) {
       byteRate(row.bytesOutPerSecond),
       number(row.ephemerals),
       number(row.watches),
+      number(row.errorsPerSecond),
+      errorsOf(row),
     ]);
-  const figures = [t("Requests/s"), t("In/s"), t("Out/s"), t("Ephemerals"), t("Watches")].map(numeric);
+  const figures = [t("Requests/s"), t("In/s"), t("Out/s"), t("Ephemerals"), t("Watches"), t("Errors/s")].map(numeric);
   return [
-    table([t("Session"), t("Client"), t("Identities"), t("Server"), ...figures], cells),
+    table([t("Session"), t("Client"), t("Identities"), t("Server"), ...figures, t("Errors")], cells),
     truncation(cells.length, Math.max(survey.total, rows.length)),
   ];
 }

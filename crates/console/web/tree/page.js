@@ -6,6 +6,7 @@ import { t } from "../lib/i18n.js";
 import { normalize } from "../lib/paths.js";
 import { currentRoute, znodeUrl } from "../lib/routes.js";
 import { textInput } from "../lib/widgets.js";
+import { showTrace } from "../trace/view.js";
 import { showZnode } from "../znode/view.js";
 import { TreeView } from "./view.js";
 
@@ -22,7 +23,8 @@ export function treePage(root, route, signal) {
     shown = new AbortController();
     address.value = path;
     tree.select(path);
-    const showTab = currentRoute().query.has("history") ? showHistory : showZnode;
+    const { query } = currentRoute();
+    const showTab = query.has("history") ? showHistory : query.has("trace") ? showTrace : showZnode;
     showTab(detail, path, shown.signal, tree.refresh);
   }
 

@@ -6,23 +6,17 @@
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::sync::{Mutex, Notify, watch};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::timeout;
 
 use crate::api::Reply;
+use crate::api::lease::{Lease, POLL_TIMEOUT};
 use crate::error::ApiError;
 
 /// The jobs that run, wait for their turn, or have a result that was not fetched.
 const JOBS_MAX: usize = 4;
-
-/// A job stops this long after its last poll, because a browser can vanish without canceling it.
-const LEASE: Duration = Duration::from_secs(10);
-
-/// How long a poll waits for the result. This paces the page, whose timers are slow while hidden.
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Counts of znodes.
 #[derive(Clone, Copy, Default)]
@@ -49,9 +43,8 @@ struct Job {
     is_queued: Cell<bool>,
     progress: watch::Receiver<Progress>,
     result: RefCell<Option<Reply>>,
-    lease_end: Cell<Instant>,
+    lease: Lease,
     finished: Notify,
-    removed: Notify,
 }
 
 impl Job {
@@ -65,21 +58,8 @@ impl Job {
 
             self.result.replace(Some(result));
             self.finished.notify_one();
-            std::future::pending::<()>().await;
         };
-        let expire = async {
-            while Instant::now() < self.lease_end.get() {
-                sleep_until(self.lease_end.get()).await;
-            }
-        };
-
-        // In this order, a canceled cleanup sends no further batch.
-        tokio::select! {
-            biased;
-            () = self.removed.notified() => {}
-            () = expire => {}
-            () = finish => {}
-        }
+        self.lease.run(finish).await;
     }
 
     fn status(&self) -> Value {
@@ -114,9 +94,8 @@ impl Jobs {
             is_queued: Cell::new(true),
             progress,
             result: RefCell::new(None),
-            lease_end: Cell::new(Instant::now() + LEASE),
+            lease: Lease::new(),
             finished: Notify::new(),
-            removed: Notify::new(),
         });
         self.jobs.borrow_mut().push(job.clone());
 
@@ -133,7 +112,7 @@ impl Jobs {
     /// Replies with the progress of a job. A reply with a `result` or an `error` is its last.
     pub(super) async fn wait(&self, tab: &str, id: u64) -> Reply {
         let job = self.find(tab, id)?;
-        job.lease_end.set(Instant::now() + LEASE);
+        job.lease.renew();
         timeout(POLL_TIMEOUT, job.finished.notified()).await.unwrap_or_default();
 
         // An error comes with the progress, because a failed cleanup may have deleted znodes.
@@ -170,7 +149,7 @@ impl Jobs {
     fn remove(&self, is_selected: impl Fn(&Job) -> bool) {
         let mut jobs = self.jobs.borrow_mut();
         for job in jobs.iter().filter(|it| is_selected(it)) {
-            job.removed.notify_one();
+            job.lease.cancel();
         }
         jobs.retain(|it| !is_selected(it));
     }
@@ -181,8 +160,10 @@ mod tests {
     use std::future::{pending, ready};
 
     use tokio::task::LocalSet;
+    use tokio::time::Instant;
 
     use super::*;
+    use crate::api::lease::LEASE;
 
     /// Queues job 2 behind the endless job 1, so that it ends only if `stop` drops that one's work.
     async fn assert_stops(stop: impl FnOnce(&Jobs)) {
@@ -215,7 +196,7 @@ mod tests {
             }
             assert_eq!(jobs.start("a", |_, _| pending()).unwrap_err().kind, "Busy");
 
-            jobs.find("a", 1).unwrap().lease_end.set(Instant::now());
+            jobs.find("a", 1).unwrap().lease.end.set(Instant::now());
             assert_eq!(jobs.wait("a", 2).await.unwrap()["isQueued"], false);
             jobs.start("a", |_, _| pending()).unwrap();
         };

@@ -1,0 +1,43 @@
+// The Chinese text of this folder.
+
+export default {
+  "Start trace": "开始跟踪",
+  "Stop trace": "停止跟踪",
+  "Only errors": "仅显示错误",
+  "Starting…": "正在启动…",
+  "Tracing": "跟踪中",
+  "Tracing {traced} of {all} servers": "正在跟踪 {all} 台服务器中的 {traced} 台",
+  "Not tracing": "未在跟踪",
+  "A trace shows the requests and watches of other clients in this subtree, and explains each refusal.":
+    "跟踪会显示其他客户端在此子树中的请求和监听，并说明每次被拒绝的原因。",
+  "A trace shows the requests and watches of this session, and explains each refusal.":
+    "跟踪会显示此会话的请求和监听，并说明每次被拒绝的原因。",
+  "Nothing has happened yet": "暂无活动",
+  "This tab may not trace. Sign in as the superuser.": "本标签页无权跟踪。请以超级用户身份登录。",
+  "No server can be traced.": "没有可跟踪的服务器。",
+  "Showing the newest {shown} of {total} lines.": "共 {total} 行，显示最新的 {shown} 行。",
+  "Operation": "操作",
+  "Result": "结果",
+  "In / out": "接收 / 发送",
+  "watch set": "设置监听",
+  "watch fired": "监听触发",
+  "event withheld": "事件未发送",
+  "session opened": "会话建立",
+  "session resumed": "会话恢复",
+  "authenticated": "已认证",
+  "session ended": "会话结束",
+  "limit exceeded": "超出限额",
+  "Data watch": "数据监听",
+  "Child watch": "子节点监听",
+  "Persistent watch": "持久监听",
+  "Recursive watch": "递归监听",
+  "On server {member}": "位于服务器 {member}",
+  "Client limit: {rules}": "客户端限额：{rules}",
+  "Other operations: {count}": "其他操作：{count} 个",
+  "Needs the {needed} permission on {znode}, whose ACL is {entries}.":
+    "需要 {znode} 的{needed}权限，而该节点的 ACL 为 {entries}。",
+  "The ACL allows this user, but with another password.": "ACL 允许该用户，但客户端使用的密码不同。",
+  "The client is {identities}.": "客户端的身份为 {identities}。",
+  "The client is anonymous.": "客户端是匿名的。",
+  "{one} or {other}": "{one} 或 {other}",
+};
