@@ -1,16 +1,20 @@
-//! The examples of the Java tutorial pass their tests. Its pages and the cookbook's quote the
-//! examples literally.
+//! The examples of the Java tutorial and of "Test and debug your application" pass their tests.
+//! These pages and the cookbook's quote the examples literally.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{self, Path};
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use harness::process::run_quiet;
-use harness::{Kind, Server, workspace};
+use harness::{Kind, Runner, Server, Workspace, wait_for, workspace};
 
 const DEADLINE: Duration = Duration::from_secs(300);
+
+const TESTING_PAGES: [&str; 2] =
+    ["docs/testing-applications.md", "docs/testing-applications.zh-CN.md"];
 
 #[test]
 fn java_examples_pass_their_tests() -> Result<()> {
@@ -46,7 +50,8 @@ fn python_example_passes_its_test() -> Result<()> {
 
 #[test]
 fn code_blocks_are_excerpts_of_the_examples() -> Result<()> {
-    for page in ["docs/java.md", "docs/java.zh-CN.md"] {
+    let tutorial = ["docs/java.md", "docs/java.zh-CN.md"];
+    for page in tutorial.into_iter().chain(TESTING_PAGES) {
         check_excerpts(page, "java", "examples/java/*.java")?;
         check_excerpts(page, "python", "examples/python/*.py")?;
     }
@@ -67,6 +72,39 @@ fn cookbook_blocks_are_excerpts_of_the_examples() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn the_traced_refusal_is_as_the_pages_show_it() -> Result<()> {
+    let mut server = Runner::rookeeper().args(["server", "--temporary"]).start()?;
+    let mut here = Workspace::without_server();
+    here.address = wait_for("the server prints its address", DEADLINE, || {
+        Ok(server.wait_for_line("127.0.0.1:")?.parse::<SocketAddr>().ok())
+    })?
+    .to_string();
+
+    let [english, chinese] = TESTING_PAGES.map(|it| fs::read_to_string(workspace::root().join(it)));
+    let (english, chinese) = (english?, chinese?);
+    let scripts = code_blocks(&english, "sh")?;
+    let shown = code_blocks(&english, "text")?;
+    assert_eq!(code_blocks(&chinese, "sh")?, scripts);
+    assert_eq!(code_blocks(&chinese, "text")?, shown);
+
+    // With `--limit 1`, the trace ends by itself.
+    let mut trace = here.command(&format!("{}wait $!", scripts[0])).start()?;
+    trace.wait_for_line("tracing")?;
+    here.expect(scripts[1], 1, "permission denied");
+    let line = trace.wait_for_line("getData")?;
+    ensure!(trace.finish()?.0.success(), "the trace has failed");
+
+    // The time, the session, the address and the latency differ from run to run.
+    let stable_fields = |line: &str| {
+        let fields = line.trim().split("  ").skip(3).filter(|field| !field.ends_with("ms"));
+        fields.map(str::to_owned).collect::<Vec<_>>()
+    };
+    assert_eq!(stable_fields(&line), stable_fields(shown[0]));
+    ensure!(server.finish()?.0.success(), "the server has failed");
+    Ok(())
+}
+
 /// Copies the files of `example` that git does not ignore.
 fn copy_example(example: &str, folder: &Path) -> Result<()> {
     for file in workspace::files(&[example])? {
@@ -83,13 +121,19 @@ fn check_excerpts(page: &str, language: &str, pathspec: &str) -> Result<()> {
         sources.push_str(&fs::read_to_string(workspace::root().join(file))?);
     }
     let markdown = fs::read_to_string(workspace::root().join(page))?;
-    let fence = format!("```{language}\n");
-    ensure!(markdown.contains(&fence), "{page} has no {language} code");
-    for rest in markdown.split(&fence).skip(1) {
-        let (block, _) = rest.split_once("```").context("a code block does not end")?;
+    for block in code_blocks(&markdown, language).context(page.to_owned())? {
         ensure!(is_excerpt(block, &sources), "{page} has code that {pathspec} lacks:\n{block}");
     }
     Ok(())
+}
+
+/// Returns the code blocks in this language, of which there must be one at least.
+fn code_blocks<'a>(markdown: &'a str, language: &str) -> Result<Vec<&'a str>> {
+    let fence = format!("```{language}\n");
+    ensure!(markdown.contains(&fence), "there is no {language} code");
+
+    let blocks = markdown.split(&fence).skip(1);
+    blocks.map(|rest| Ok(rest.split_once("```").context("a code block does not end")?.0)).collect()
 }
 
 /// True if `source` has the lines of `block`, all indented by the same amount.
