@@ -3,11 +3,13 @@
 use anyhow::Result;
 use rookeeper_recipes::{Configuration, Sessions};
 
+use crate::retry::retry;
 use crate::terminal::wait_for_enter;
 
 pub async fn publish(sessions: &Sessions, size: &str) -> Result<()> {
     let orders = Configuration::new(sessions, "orders", &[]);
-    orders.publish("orders", &[("pool.size", Some(size))]).await?;
+    let settings = [("pool.size", Some(size))];
+    retry(sessions, || orders.publish("orders", &settings)).await?;
 
     println!("published");
     wait_for_enter().await;

@@ -3,12 +3,17 @@
 use anyhow::Result;
 use rookeeper_recipes::{Mutex, Sessions};
 
+use crate::retry::retry;
 use crate::terminal::wait_for_enter;
 
 pub async fn run(sessions: &Sessions) -> Result<()> {
-    let guard = Mutex::new(sessions, "/locks/report").acquire().await?;
-    guard.run(write_report()).await?;
-    guard.release().await?;
+    let lock = Mutex::new(sessions, "/locks/report");
+    let attempt = || async {
+        let guard = lock.acquire().await?;
+        guard.run(write_report()).await.inspect_err(|error| println!("stopped: {error}"))?;
+        guard.release().await
+    };
+    retry(sessions, attempt).await?;
 
     println!("released the lock");
     Ok(())

@@ -5,10 +5,12 @@ use std::time::Duration;
 use anyhow::Result;
 use rookeeper_recipes::{Member, MemberChange, Monitor, Sessions};
 
+use crate::retry::retry;
 use crate::terminal::read_line;
 
 pub async fn report(sessions: &Sessions, name: &str) -> Result<()> {
-    let machine = Member::create(sessions, "/machines", name, b"started").await?;
+    let machine =
+        retry(sessions, || Member::create(sessions, "/machines", name, b"started")).await?;
     let machine = machine.heartbeat(Duration::from_secs(5));
     while let Some(status) = read_line().await {
         machine.set(status.as_bytes());

@@ -9,6 +9,7 @@ mod machine_monitoring;
 mod master_election;
 mod naming;
 mod queues;
+mod retry;
 mod servers_online;
 mod service_discovery;
 mod terminal;

@@ -1,24 +1,30 @@
 //! Puts a mail into a queue, or sends the queued mails.
 
 use anyhow::Result;
-use rookeeper_recipes::{Queue, Sessions};
+use rookeeper_recipes::{Error, Queue, Sessions};
 
+use crate::retry::retry;
 use crate::terminal::wait_for_enter;
 
 pub async fn put(sessions: &Sessions, mail: &str) -> Result<()> {
-    Queue::new(sessions, "/mails").put(mail.as_bytes()).await?;
+    let queue = Queue::new(sessions, "/mails");
+    retry(sessions, || queue.put(mail.as_bytes())).await?;
     Ok(())
 }
 
 pub async fn take(sessions: &Sessions) -> Result<()> {
     let queue = Queue::new(sessions, "/mails");
     loop {
-        let entry = queue.take().await?;
-        for mail in entry.items() {
-            send(mail).await;
-        }
-        entry.done().await?;
+        retry(sessions, || send_next(&queue)).await?;
     }
+}
+
+async fn send_next(queue: &Queue) -> Result<(), Error> {
+    let entry = queue.take().await?;
+    for mail in entry.items() {
+        send(mail).await;
+    }
+    entry.done().await
 }
 
 async fn send(mail: &[u8]) {

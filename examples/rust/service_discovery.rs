@@ -3,12 +3,13 @@
 use anyhow::Result;
 use rookeeper_recipes::{OUT_OF_SERVICE, ServiceInstance, Services, Sessions, Strategy};
 
+use crate::retry::retry;
 use crate::terminal::wait_for_enter;
 
 pub async fn register(sessions: &Sessions, host: &str) -> Result<()> {
     let services = Services::new(sessions, "/services");
     let instance = ServiceInstance::new("orders", host, host, 8080).with_metadata(&[]);
-    let mut registration = services.register(instance).await?;
+    let mut registration = retry(sessions, || services.register(instance.clone())).await?;
     println!("up");
     wait_for_enter().await;
 
@@ -21,7 +22,7 @@ pub async fn register(sessions: &Sessions, host: &str) -> Result<()> {
 
 pub async fn pick(sessions: &Sessions) -> Result<()> {
     let services = Services::new(sessions, "/services");
-    let orders = services.provider("orders", Strategy::RoundRobin).await?;
+    let orders = retry(sessions, || services.provider("orders", Strategy::RoundRobin)).await?;
     match orders.pick() {
         Some(instance) => println!("calling {}", instance.uri()),
         None => println!("no instance is up"),

@@ -4,16 +4,15 @@ import sys
 
 from kazoo.client import KazooClient
 
-from common import connect, wait_for_enter
+from common import connect, wait_for, wait_for_enter
+from round import Round
 
 
 def run(client: KazooClient, name: str) -> None:
-    client.Barrier("/maintenance").wait()
+    wait_for(client, lambda watch: not client.exists("/maintenance", watch))
 
-    barrier = client.DoubleBarrier("/load-test", 2, name)
+    barrier = Round(client, "/load-test", 2)
     barrier.enter()
-    if not barrier.participating:
-        sys.exit("failed to enter the barrier")
     runs = client.Counter("/kazoo/counters/runs")
     runs += 1
     print(f"{name} runs, as number {runs.post_value}")

@@ -4,29 +4,33 @@ import sys
 
 from kazoo.client import KazooClient
 
-from common import connect, wait_for_enter
+from common import connect, wait_for_enter, write
+from consumer import Consumer
 
 
 def assign(client: KazooClient, job: str) -> None:
-    client.create(f"/kazoo/progress/{job}", b"0", makepath=True)
-    client.LockingQueue("/kazoo/jobs").put(job.encode())
+    write(client, f"/kazoo/progress/{job}", b"0")
+    client.retry(client.LockingQueue("/kazoo/jobs").put, job.encode())
 
 
 def work(client: KazooClient) -> None:
-    jobs = client.LockingQueue("/kazoo/jobs")
-    job = jobs.get().decode()
-    client.set(f"/kazoo/progress/{job}", b"50")
-    print(f"working on {job}")
-    wait_for_enter()
-    client.set(f"/kazoo/progress/{job}", b"100")
-    jobs.consume()
+    jobs = Consumer(client, "/kazoo/jobs")
+    while True:
+        item = jobs.take()
+        job = item.data.decode()
+        write(client, f"/kazoo/progress/{job}", b"50")
+        print(f"working on {job}")
+        wait_for_enter()
+        write(client, f"/kazoo/progress/{job}", b"100")
+        if jobs.finish(item):
+            break
 
     print("done")
 
 
 def list_jobs(client: KazooClient) -> None:
-    for job in sorted(client.get_children("/kazoo/progress")):
-        percent, _stat = client.get(f"/kazoo/progress/{job}")
+    for job in sorted(client.retry(client.get_children, "/kazoo/progress")):
+        percent, _stat = client.retry(client.get, f"/kazoo/progress/{job}")
         print(f"{job}: {percent.decode()}%")
 
 

@@ -1,20 +1,25 @@
 """Works while holding a lock."""
 
+from threading import Event
+
 from kazoo.client import KazooClient
 
-from common import connect, wait_for_enter
+from common import connect, notice_disconnection, wait_for_enter_unless
 
 
 def run(client: KazooClient) -> None:
-    with client.Lock("/kazoo/locks/report"):
-        write_report()
+    while True:
+        with client.Lock("/kazoo/locks/report"), notice_disconnection(client) as stop:
+            if write_report(stop):
+                break
+            print("stopped: the lock may be lost")
 
     print("released the lock")
 
 
-def write_report() -> None:
+def write_report(stop: Event) -> bool:
     print("holding the lock")
-    wait_for_enter()
+    return wait_for_enter_unless(stop)
 
 
 if __name__ == "__main__":

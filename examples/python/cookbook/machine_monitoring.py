@@ -1,25 +1,17 @@
 """Reports each line of standard input as a machine's status, or watches all machines."""
 
 import sys
-from contextlib import suppress
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import NoNodeError
 from kazoo.recipe.cache import TreeCache, TreeEvent
-from kazoo.retry import KazooRetry
 
-from common import connect, keep_ephemeral, wait_for_ctrl_c
+from common import EphemeralNode, connect, wait_for_ctrl_c
 
 
 def report(client: KazooClient, name: str) -> None:
-    status = b"started"
-    keep_ephemeral(client, f"/machines/{name}", lambda: status)
+    machine = EphemeralNode(client, f"/machines/{name}", b"started")
     for line in sys.stdin:
-        status = line.strip().encode()
-        # If the znode is missing, keep_ephemeral creates it with the new status.
-        with suppress(NoNodeError):
-            retry = KazooRetry(max_tries=-1)
-            retry(client.set, f"/machines/{name}", status)
+        machine.set(line.strip().encode())
 
 
 def watch(client: KazooClient) -> None:

@@ -1,18 +1,26 @@
 """Waits to be elected, and leads until Enter is pressed."""
 
 import sys
+from threading import Event
 
 from kazoo.client import KazooClient
 
-from common import connect, wait_for_enter
+from common import connect, notice_disconnection, wait_for_enter_unless
 
 
 def run(client: KazooClient, name: str) -> None:
-    def lead() -> None:
-        print(f"{name} leads")
-        wait_for_enter()
+    finished = Event()
 
-    client.Election("/kazoo/master", name).run(lead)
+    def lead() -> None:
+        with notice_disconnection(client) as stop:
+            print(f"{name} leads")
+            if wait_for_enter_unless(stop):
+                finished.set()
+            else:
+                print(f"{name} does not lead")
+
+    while not finished.is_set():
+        client.Election("/kazoo/master", name).run(lead)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ def bind(client: KazooClient, address: str) -> None:
 
 
 def resolve(client: KazooClient) -> None:
-    target, _stat = client.get("/names/shop/db")
+    target, _stat = client.retry(client.get, "/names/shop/db")
     print("\n".join(json.loads(target)["addresses"]))
 
 

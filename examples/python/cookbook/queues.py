@@ -5,17 +5,19 @@ import sys
 from kazoo.client import KazooClient
 
 from common import connect, wait_for_enter
+from consumer import Consumer
 
 
 def put(client: KazooClient, mail: str) -> None:
-    client.LockingQueue("/kazoo/mails").put(mail.encode())
+    client.retry(client.LockingQueue("/kazoo/mails").put, mail.encode())
 
 
 def take(client: KazooClient) -> None:
-    queue = client.LockingQueue("/kazoo/mails")
+    mails = Consumer(client, "/kazoo/mails")
     while True:
-        send(queue.get())
-        queue.consume()
+        mail = mails.take()
+        send(mail.data)
+        mails.finish(mail)
 
 
 def send(mail: bytes) -> None:

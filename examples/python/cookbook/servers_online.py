@@ -5,11 +5,11 @@ import sys
 from kazoo.client import KazooClient
 from kazoo.recipe.cache import TreeCache, TreeEvent
 
-from common import connect, keep_ephemeral, wait_for_ctrl_c, wait_for_enter
+from common import EphemeralNode, connect, wait_for_ctrl_c, wait_for_enter
 
 
 def register(client: KazooClient, name: str) -> None:
-    keep_ephemeral(client, f"/servers/{name}", lambda: b"")
+    EphemeralNode(client, f"/servers/{name}", b"")
 
     wait_for_enter()
 

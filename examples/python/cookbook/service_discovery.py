@@ -7,31 +7,29 @@ from contextlib import suppress
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 
-from common import connect, keep_ephemeral, wait_for_enter
+from common import EphemeralNode, connect, wait_for_enter
 
 # Each instance is a child of this znode. Its name is the address, and its data is the status.
 ORDERS = "/kazoo/services/orders"
 
 
 def register(client: KazooClient, host: str) -> None:
-    status = b"UP"
-    keep_ephemeral(client, f"{ORDERS}/{host}:8080", lambda: status)
+    instance = EphemeralNode(client, f"{ORDERS}/{host}:8080", b"UP")
     print("up")
     wait_for_enter()
 
-    status = b"OUT_OF_SERVICE"
-    client.set(f"{ORDERS}/{host}:8080", status)
+    instance.set(b"OUT_OF_SERVICE")
     print("out of service")
     wait_for_enter()
 
 
 def pick(client: KazooClient) -> None:
-    client.ensure_path(ORDERS)
+    client.retry(client.ensure_path, ORDERS)
 
     available = []
-    for address in client.get_children(ORDERS):
+    for address in client.retry(client.get_children, ORDERS):
         with suppress(NoNodeError):  # The instance has just left.
-            status, _stat = client.get(f"{ORDERS}/{address}")
+            status, _stat = client.retry(client.get, f"{ORDERS}/{address}")
             if status == b"UP":
                 available.append(address)
     print(f"calling http://{random.choice(available)}" if available else "no instance is up")

@@ -5,15 +5,7 @@ use anyhow::{Context, Result, ensure};
 use harness::wait_until;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::programs::{DEADLINE, Language, Program, Stage};
-
-/// The path of a recipe whose znodes differ in kazoo.
-fn path_in(language: Language, path: &str) -> String {
-    match language {
-        Language::Python => format!("/kazoo{path}"),
-        Language::Java | Language::Rust => path.to_owned(),
-    }
-}
+use super::programs::{DEADLINE, Language, Program, Stage, path_in};
 
 pub fn barriers_and_counters(stage: &Stage, first: Language, second: Language) -> Result<()> {
     stage.command("barrier set /maintenance");

@@ -1,9 +1,11 @@
 //! Runs the cookbook: the shell blocks of each page, and its programs in `examples`.
 //!
-//! Every test kills a client and waits for its session to expire, so CI runs these tests only with
-//! `--full` or `--only cookbook`. `tutorial.rs` checks that the pages quote the programs.
+//! The tests of this file kill a client and wait for its session to expire, so CI runs them only
+//! with `--full` or `--only cookbook`. It always runs those of `faults`. `tutorial.rs` checks that
+//! the pages quote the programs.
 
 mod claims;
+mod faults;
 mod programs;
 mod shell;
 
@@ -37,6 +39,7 @@ macro_rules! pages {
             let path = |name: &str| format!("docs/cookbook/{}.md", name.replace('_', "-"));
             let tested = [$(std::path::PathBuf::from(path(stringify!($page)))),*];
             assert_eq!(pages, tested);
+            assert_eq!(faults::PAGES, [$(stringify!($page)),*]);
             Ok(())
         }
     };

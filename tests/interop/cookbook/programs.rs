@@ -36,6 +36,25 @@ pub fn parse_pair(name: &str) -> Result<(Language, Language)> {
     Ok((parse(first)?, parse(second)?))
 }
 
+/// The path of a recipe whose znodes differ in kazoo.
+pub fn path_in(language: Language, path: &str) -> String {
+    match language {
+        Language::Python => format!("/kazoo{path}"),
+        Language::Java | Language::Rust => path.to_owned(),
+    }
+}
+
+/// The program of a page, with these space-separated arguments.
+pub fn command(page: &str, language: Language, arguments: &str) -> Result<Command> {
+    let mut command = match language {
+        Language::Java => java_program(page)?,
+        Language::Python => python_program(page),
+        Language::Rust => rust_program(page)?,
+    };
+    command.args(arguments.split_whitespace());
+    Ok(command)
+}
+
 /// A server, and the page whose programs run against it.
 pub struct Stage {
     pub server: Server,
@@ -49,12 +68,7 @@ impl Stage {
 
     /// Starts the page's program with these space-separated arguments.
     pub fn start(&self, language: Language, arguments: &str) -> Result<Program> {
-        let mut command = match language {
-            Language::Java => java_program(&self.page)?,
-            Language::Python => python_program(&self.page),
-            Language::Rust => rust_program(&self.page)?,
-        };
-        command.args(arguments.split_whitespace());
+        let mut command = command(&self.page, language, arguments)?;
         command.env("ROOKEEPER_SERVER", self.server.addr().to_string());
         Ok(Program(ChildProcess::start(&mut command)?))
     }

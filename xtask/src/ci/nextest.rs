@@ -81,11 +81,8 @@ fn packages_list() -> PathBuf {
 pub(super) fn build(job: &mut Job) -> Result<()> {
     // `--benches` adds the programs with `test = false`. The other examples are not run, and clippy
     // checks them.
-    let mut build = cargo::test_build("build --tests --benches --bins --example measure");
-    let may_run_cookbook = job.options.full || !job.suites.is_empty();
-    if may_run_cookbook {
-        build.args(["--example", "rust"]);
-    }
+    let mut build = cargo::test_build("build --tests --benches --bins");
+    build.args(["--example", "measure", "--example", "rust"]);
     job.check(&mut build)?;
 
     let flags = cargo::test_build("");

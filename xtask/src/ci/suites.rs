@@ -34,9 +34,12 @@ const LONG_SUITES: &[&str] = &["server/disk/crash", "ensemble/history"];
 const LONG_TEST: &str = "test(=interop::clients::kazoo::kazoo_passes_its_own_suite)";
 
 /// The tests of the cookbook, which wait for minutes until the sessions of killed clients expire.
-const COOKBOOK_TESTS: &str = "test(/^interop::cookbook::/)";
+/// Those of `faults` are quick.
+const COOKBOOK_TESTS: &str =
+    "(test(/^interop::cookbook::/) - test(/^interop::cookbook::faults::/))";
 
-/// Runs the chosen suites under the run's conditions. The cookbook needs `--full` or `--only`.
+/// Runs the chosen suites under the run's conditions. Most of the cookbook needs `--full` or
+/// `--only`.
 pub(super) fn run(job: &mut Job) -> Result<()> {
     let chosen = if job.suites.is_empty() {
         test_tree::ensure_all_built(&nextest::list(SUITE_TESTS)?)?;

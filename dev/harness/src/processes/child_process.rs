@@ -71,6 +71,11 @@ impl ChildProcess {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
+    /// Returns true if the process has exited.
+    pub fn has_exited(&mut self) -> Result<bool> {
+        Ok(self.child.try_wait()?.is_some())
+    }
+
     /// Closes standard input, and waits until the process has exited and all its descendants have
     /// closed their output. Returns the exit status and the whole output.
     pub fn finish(mut self) -> Result<(ExitStatus, String)> {

@@ -3,7 +3,6 @@ package tutorial.cookbook;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.recipes.atomic.DistributedAtomicLong;
 import org.apache.curator.framework.recipes.barriers.DistributedBarrier;
-import org.apache.curator.framework.recipes.barriers.DistributedDoubleBarrier;
 import org.apache.curator.retry.RetryNTimes;
 import tutorial.Connect;
 import tutorial.Terminal;
@@ -13,7 +12,7 @@ public final class BarriersAndCounters {
     static void run(CuratorFramework curator, String name) throws Exception {
         new DistributedBarrier(curator, "/maintenance").waitOnBarrier();
 
-        var round = new DistributedDoubleBarrier(curator, "/load-test", 2);
+        var round = new Round(curator, "/load-test", 2);
         round.enter();
         var counter = new DistributedAtomicLong(curator, "/counters/runs", new RetryNTimes(9, 50));
         var runs = counter.increment();

@@ -5,6 +5,7 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
+import org.apache.zookeeper.KeeperException.NodeExistsException;
 import tutorial.Connect;
 import tutorial.Terminal;
 
@@ -14,7 +15,13 @@ public final class Heartbeats {
     private static final String JOBS = "/curator/jobs";
 
     static void assign(CuratorFramework curator, String job) throws Exception {
-        curator.create().creatingParentsIfNeeded().forPath(JOBS + "/" + job, "0".getBytes(UTF_8));
+        try {
+            curator.create().creatingParentsIfNeeded()
+                    .forPath(JOBS + "/" + job, "0".getBytes(UTF_8));
+        } catch (NodeExistsException exists) {
+            // That may be this call's own work, if Curator has repeated it after a lost reply.
+            System.out.println(job + " is already assigned");
+        }
     }
 
     static void work(CuratorFramework curator) throws Exception {

@@ -46,9 +46,32 @@ public final class Queues {
         var queue = QueueBuilder.builder(curator, consumer, new Utf8(), "/mails")
                 .lockPath("/mails-claims")
                 .putInBackground(false)
+                .executor(attempt -> {
+                    releaseOwnClaims(curator);
+                    attempt.run();
+                })
                 .buildQueue();
         queue.start();
         return queue;
+    }
+
+    /**
+     * If the reply to a claim is lost, Curator takes that claim for another consumer's, and nobody
+     * gets the mail. Between two mails this session should have no claim, so any can go.
+     */
+    private static void releaseOwnClaims(CuratorFramework curator) {
+        try {
+            for (String name : curator.getChildren().forPath("/mails-claims")) {
+                var stat = curator.checkExists().forPath("/mails-claims/" + name);
+                long session = curator.getZookeeperClient().getZooKeeper().getSessionId();
+                if (stat != null && stat.getEphemeralOwner() == session) {
+                    curator.delete().quietly().forPath("/mails-claims/" + name);
+                }
+            }
+        } catch (Exception error) {
+            // An exception would end the consumer. Curator calls again after it has reconnected.
+            System.out.println("cannot check the claims: " + error);
+        }
     }
 
     static void put(CuratorFramework curator, String mail) throws Exception {

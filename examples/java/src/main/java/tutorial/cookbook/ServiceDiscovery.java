@@ -5,6 +5,7 @@ import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.x.discovery.ServiceDiscoveryBuilder;
 import org.apache.curator.x.discovery.ServiceInstance;
 import org.apache.curator.x.discovery.UriSpec;
+import org.apache.zookeeper.KeeperException.NoNodeException;
 import org.springframework.cloud.zookeeper.discovery.ZookeeperInstance;
 import tutorial.Connect;
 import tutorial.Terminal;
@@ -38,7 +39,11 @@ public final class ServiceDiscovery {
             System.out.println("up");
             Terminal.waitForEnter();
 
-            discovery.updateService(describe(host, "OUT_OF_SERVICE"));
+            try {
+                discovery.updateService(describe(host, "OUT_OF_SERVICE"));
+            } catch (NoNodeException expired) {
+                // Curator is about to register the instance again, with the new status.
+            }
             System.out.println("out of service");
             Terminal.waitForEnter();
         }
