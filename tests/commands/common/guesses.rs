@@ -7,6 +7,8 @@ use serde_json::{Value, json};
 #[rustfmt::skip]
 const HINTS: &[(&str, i32, &str)] = &[
     // Commands of the relatives.
+    ("chmod 600 /x", 2, "`rookeeper acl set PATH ACL`"),
+    ("monitor", 2, "`rookeeper trace`"),
     ("getAcl /x", 2, "`rookeeper shell getAcl "),
     ("setacl /x hunter2", 2, "`rookeeper shell setAcl "),
     ("ruok", 2, "`rookeeper 4lw ruok`"),

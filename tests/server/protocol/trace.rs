@@ -161,6 +161,38 @@ fn a_trial_predicts_and_a_trace_explains_exactly_what_an_acl_refuses() -> Result
 }
 
 #[test]
+fn each_damaged_request_that_is_answered_has_its_line() -> Result<()> {
+    let workspace = start_server();
+    let (mut tracer, mut trier) = (Operator::new(&workspace)?, Operator::new(&workspace)?);
+    let mut client = open(&workspace)?;
+    client.get_data(FEATURE_FLAGS, false)?;
+    for path in ["/p", "/p/c", "/p/c/d"] {
+        client.create(path, b"", CreateMode::Persistent)?;
+    }
+    tracer.start(Vec::new())?;
+    trier.start(vec![for_anyone("/", true, Perms::WRITE)])?;
+
+    let long = "/é".repeat(5000);
+    let odd_paths = ["", "p", "//", "/p/", "/p/..", "/\0", &long].map(requests);
+    let cut_short = requests("/p").into_iter().map(|(op, mut body)| {
+        body.truncate(body.len() / 2);
+        (op, body)
+    });
+
+    for (op, body) in odd_paths.into_iter().flatten().chain(cut_short) {
+        let reply = client.call(op, &body)?;
+        let lines = tracer.poll(|line| (line.bytes_out, line.path.map_or(0, |it| it.len())))?;
+        let [(bytes_out, path_bytes)] = lines[..] else { panic!("{op:?}: {lines:?}") };
+        assert!(
+            usize::try_from(bytes_out)? == 20 + reply.body.len() && path_bytes < 1100,
+            "{op:?}"
+        );
+        trier.poll(|_| ())?;
+    }
+    Ok(())
+}
+
+#[test]
 fn a_trial_finds_the_watches_from_before_it() -> Result<()> {
     let workspace = start_server();
     let mut operator = Operator::new(&workspace)?;

@@ -35,7 +35,11 @@ impl DriverShell<'_> {
         let started =
             self.driver.traces.start(query, filter, self.clients.keys().copied(), self.now.mono_ms);
         self.is_traced = self.driver.traces.is_active();
-        started
+        started?;
+
+        let identity = self.sessions.describe(query.identities).joined();
+        tracing::info!(session = %query.session, identity, "tracing clients for an operator");
+        Ok(())
     }
 
     pub(super) fn poll_trace(
