@@ -84,6 +84,7 @@ fn a_refusal_explains_itself_and_shows_no_secret() -> Result<()> {
     protect(&mut user, "/app")?;
     user.set_data("/app", b"classified")?;
     assert!(anonymous.exists("/none", false)?.is_none());
+    assert!(anonymous.get_data("/none", false).is_err());
     assert!(anonymous.get_data("/app", true).is_err());
     assert!(anonymous.create("/app/a\u{a0}b", b"classified", Persistent).is_err());
     mistaken.auth_digest("user:misspelled")?;
@@ -120,6 +121,7 @@ fn a_refusal_explains_itself_and_shows_no_secret() -> Result<()> {
 
     let expected = [
         "watch withheld /app NoAuth NodeDataChanged",
+        "request getData /none NoNode",
         "request getData /app NoAuth",
         "request create /app/a\u{a0}b NoAuth",
         "request multi /app NoAuth",
@@ -129,7 +131,7 @@ fn a_refusal_explains_itself_and_shows_no_secret() -> Result<()> {
         "permission": "write", "znode": "/app", "acl": ["digest:user:cdrwa"], "entryCount": 1,
         "wrongPassword": true,
     });
-    assert_eq!(rows(&errors)[3]["refusal"], refusal);
+    assert_eq!(rows(&errors)[4]["refusal"], refusal);
 
     let list =
         workspace.json(&format!("rookeeper sessions --json --sort id --interval 0.1 {SUPER}"), 0);

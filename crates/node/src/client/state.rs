@@ -40,6 +40,8 @@ pub struct ConnectionState {
     last_seen_ms: AtomicI64,
     /// The bytes that have been read from the client.
     received_bytes: AtomicU64,
+    /// The replies to `exists` that have found no znode.
+    absent_replies: AtomicI64,
     /// True from a read of the socket until that is found empty, with no partial request.
     is_receiving: AtomicBool,
     /// As many bytes had arrived when a write was last refused for memory.
@@ -81,6 +83,7 @@ impl ConnectionState {
             timeout_ms: AtomicI32::new(0),
             last_seen_ms: AtomicI64::new(now_ms),
             received_bytes: AtomicU64::new(0),
+            absent_replies: AtomicI64::new(0),
             is_receiving: AtomicBool::new(false),
             refused_at_bytes: AtomicU64::new(0),
             is_awaiting_share: AtomicBool::new(false),
@@ -137,6 +140,16 @@ impl ConnectionState {
     /// Counts bytes that have been read. Only the connection's task may call it.
     pub fn record_received(&self, bytes: usize) {
         self.received_bytes.store(self.received_bytes() + bytes as u64, Ordering::Relaxed);
+    }
+
+    /// How often `exists` was answered with NONODE. Clients do not take that for an error.
+    pub fn absent_replies(&self) -> i64 {
+        self.absent_replies.load(Ordering::Relaxed)
+    }
+
+    /// Only the holder of the outbox may call it.
+    pub(super) fn record_absent_reply(&self) {
+        self.absent_replies.store(self.absent_replies() + 1, Ordering::Relaxed);
     }
 
     /// Records that a write is refused for memory, before the client can learn of it.

@@ -21,6 +21,21 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(3);
 /// The session must end within this multiple of the limit for one request.
 const END_TIMEOUTS: u32 = 4;
 
+/// The texts for an action that the client may not take, and that no member can take.
+struct Failures {
+    denied: &'static str,
+    unsupported: &'static str,
+}
+
+const CLOSE: Failures = Failures {
+    denied: "permission denied: closing a session needs the superuser",
+    unsupported: "no member can close a session:",
+};
+const DISCONNECT: Failures = Failures {
+    denied: "permission denied: disconnecting a session needs the superuser",
+    unsupported: "no member can disconnect a session:",
+};
+
 /// A member that may be able to close the session, and what it knows about it.
 struct Candidate<'m> {
     member: &'m Row,
@@ -48,7 +63,7 @@ impl Surveyor {
                 Err(error) => errors.push((member, error)),
             }
         }
-        Err(explain("close", session, &errors))
+        Err(explain(&CLOSE, session, &errors))
     }
 
     /// Closes the connection of a session, and keeps the session. Returns what it was before.
@@ -67,7 +82,7 @@ impl Surveyor {
         // Every member that knows the session answers that it has no connection of it.
         let others = Vec::from_iter(errors.iter().filter(|it| it.1 != LinkError::NoSession));
         if !is_alive || others.len() == errors.len() {
-            return Err(explain("disconnect", session, &errors));
+            return Err(explain(&DISCONNECT, session, &errors));
         }
         let unless = if others.is_empty() { "" } else { ", unless it is to one of these:" };
         let error = CommandError::new(format!("session {session} is not connected{unless}"));
@@ -134,21 +149,18 @@ async fn wait_for_end(link: &Link, session: SessionId) -> CommandResult {
     })
 }
 
-/// Why no member has done what `verb` says.
-fn explain(verb: &str, session: SessionId, errors: &[(&Row, LinkError)]) -> CommandError {
+fn explain(texts: &Failures, session: SessionId, errors: &[(&Row, LinkError)]) -> CommandError {
     let has = |wanted| errors.iter().any(|(_, error)| *error == wanted);
     let others: Vec<_> = errors.iter().filter(|it| it.1 != LinkError::NoSession).collect();
 
     // A local operator is denied by all other members.
     let error = if has(LinkError::Denied) && !has(LinkError::NoSession) {
-        let doing = verb.trim_end_matches('e');
-        let text = format!("permission denied: {doing}ing a session needs the superuser");
-        return CommandError { code: Some(ErrorCode::NoAuth), ..CommandError::new(text) };
+        return CommandError { code: Some(ErrorCode::NoAuth), ..CommandError::new(texts.denied) };
     } else if has(LinkError::NoSession) {
         let unless = if others.is_empty() { "" } else { ", unless it is local to one of these:" };
         CommandError::new(format!("session {session} does not exist{unless}"))
     } else if others.iter().any(|(_, error)| error.is_lasting()) {
-        CommandError::new(format!("no member can {verb} a session:"))
+        CommandError::new(texts.unsupported)
     } else {
         CommandError::unavailable("no member is available:")
     };

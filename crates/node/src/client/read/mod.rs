@@ -277,6 +277,10 @@ fn write_failure(
         return;
     }
 
+    if op == OpCode::Exists && header.err == ErrorCode::NoNode.code() {
+        context.conn.record_absent_reply();
+    }
+
     let writes_in_multi_read = op == OpCode::MultiRead
         && WriteRequest::decode(OpCode::Multi, body, context.limits).is_ok();
     write_reply(out, header, |out| {

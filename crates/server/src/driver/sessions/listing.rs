@@ -104,13 +104,16 @@ impl Listing<'_> {
     fn errors(&self, sessions: &[SessionId]) -> Vec<ErrorCount> {
         let mut counts = Vec::new();
         for &session in sessions {
-            if let Some(client) = self.shell.sessions.get(session).and_then(Entry::connection) {
-                let outbox = client.outbox.lock();
-                counts.extend(outbox.errors.iter().map(|(code, count)| ErrorCount {
-                    session,
-                    code,
-                    count,
-                }));
+            let Some(client) = self.shell.sessions.get(session).and_then(Entry::connection) else {
+                continue;
+            };
+
+            for (code, mut count) in client.outbox.lock().errors.iter() {
+                // The outbox does not know which request a reply answers.
+                if code == ErrorCode::NoNode.code() {
+                    count -= client.state.absent_replies();
+                }
+                counts.extend((count > 0).then_some(ErrorCount { session, code, count }));
             }
         }
         counts
