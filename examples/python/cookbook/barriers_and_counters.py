@@ -9,7 +9,7 @@ from round import Round
 
 
 def run(client: KazooClient, name: str) -> None:
-    wait_for(client, lambda watch: not client.exists("/maintenance", watch))
+    wait_for(lambda watch: not client.exists("/maintenance", watch))
 
     barrier = Round(client, "/load-test", 2)
     barrier.enter()

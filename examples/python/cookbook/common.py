@@ -10,6 +10,7 @@ from typing import TypeVar
 
 from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionClosedError, NodeExistsError, NoNodeError
+from kazoo.retry import KazooRetry
 
 T = TypeVar("T")
 Watch = Callable[[object], None]
@@ -30,6 +31,12 @@ def connect() -> Iterator[KazooClient]:
         client.close()
 
 
+def retry(request: Callable[..., T], *arguments: object, **options: object) -> T:
+    """Repeats a request after a lost connection or session. It must be safe to repeat."""
+    result: T = KazooRetry(max_tries=-1, max_delay=2)(request, *arguments, **options)
+    return result
+
+
 class EphemeralNode:
     """An ephemeral znode that is created again whenever it is missing.
 
@@ -48,11 +55,11 @@ class EphemeralNode:
         """Changes the data. A missing znode comes back with it."""
         with self.lock, suppress(NoNodeError):
             self.data = data
-            self.client.retry(self.client.set, self.path, data)
+            retry(self.client.set, self.path, data)
 
     def _on_change(self, _event: object) -> None:
         with self.lock, suppress(NodeExistsError, ConnectionClosedError):
-            self.client.retry(self._create_if_missing)
+            retry(self._create_if_missing)
 
     def _create_if_missing(self) -> None:
         if not self.client.exists(self.path, watch=self._on_change):
@@ -62,12 +69,12 @@ class EphemeralNode:
 def write(client: KazooClient, path: str, data: bytes) -> None:
     """Sets a persistent znode, and creates it if necessary."""
     try:
-        client.retry(client.create, path, data, makepath=True)
+        retry(client.create, path, data, makepath=True)
     except NodeExistsError:
-        client.retry(client.set, path, data)
+        retry(client.set, path, data)
 
 
-def wait_for(client: KazooClient, look: Callable[[Watch], T | None]) -> T:
+def wait_for(look: Callable[[Watch], T | None]) -> T:
     """Calls `look` until it returns a true value. It must set the watch that it is given.
 
     When the connection breaks, kazoo calls each watch once and forgets it. So every call of the
@@ -80,7 +87,7 @@ def wait_for(client: KazooClient, look: Callable[[Watch], T | None]) -> T:
 
     while True:
         changed.clear()
-        found: T | None = client.retry(look, watch)
+        found = retry(look, watch)
         if found:
             return found
         changed.wait()

@@ -7,7 +7,7 @@ from uuid import uuid4
 from kazoo.client import KazooClient
 from kazoo.exceptions import NodeExistsError, NoNodeError
 
-from common import Watch, wait_for
+from common import Watch, retry, wait_for
 
 
 @dataclass
@@ -27,11 +27,11 @@ class Consumer:
 
     def take(self) -> Item:
         """Waits for an item that no other consumer has, and claims it."""
-        return wait_for(self.client, self._claim_first)
+        return wait_for(self._claim_first)
 
     def finish(self, item: Item) -> bool:
         """Removes the item. Returns False if the claim was lost, and the item is still queued."""
-        return bool(self.client.retry(self._remove, item.name))
+        return retry(self._remove, item.name)
 
     def _claim_first(self, watch: Watch) -> Item | None:
         self.client.ensure_path(self.entries)

@@ -4,13 +4,13 @@ import sys
 
 from kazoo.client import KazooClient
 
-from common import connect, wait_for_enter, write
+from common import connect, retry, wait_for_enter, write
 from consumer import Consumer
 
 
 def assign(client: KazooClient, job: str) -> None:
     write(client, f"/kazoo/progress/{job}", b"0")
-    client.retry(client.LockingQueue("/kazoo/jobs").put, job.encode())
+    retry(client.LockingQueue("/kazoo/jobs").put, job.encode())
 
 
 def work(client: KazooClient) -> None:
@@ -29,8 +29,8 @@ def work(client: KazooClient) -> None:
 
 
 def list_jobs(client: KazooClient) -> None:
-    for job in sorted(client.retry(client.get_children, "/kazoo/progress")):
-        percent, _stat = client.retry(client.get, f"/kazoo/progress/{job}")
+    for job in sorted(retry(client.get_children, "/kazoo/progress")):
+        percent, _stat = retry(client.get, f"/kazoo/progress/{job}")
         print(f"{job}: {percent.decode()}%")
 
 

@@ -5,7 +5,7 @@ import sys
 
 from kazoo.client import KazooClient
 
-from common import connect, wait_for_enter, write
+from common import connect, retry, wait_for_enter, write
 
 
 def bind(client: KazooClient, address: str) -> None:
@@ -16,7 +16,7 @@ def bind(client: KazooClient, address: str) -> None:
 
 
 def resolve(client: KazooClient) -> None:
-    target, _stat = client.retry(client.get, "/names/shop/db")
+    target, _stat = retry(client.get, "/names/shop/db")
     print("\n".join(json.loads(target)["addresses"]))
 
 

@@ -4,12 +4,12 @@ import sys
 
 from kazoo.client import KazooClient
 
-from common import connect, wait_for_enter
+from common import connect, retry, wait_for_enter
 from consumer import Consumer
 
 
 def put(client: KazooClient, mail: str) -> None:
-    client.retry(client.LockingQueue("/kazoo/mails").put, mail.encode())
+    retry(client.LockingQueue("/kazoo/mails").put, mail.encode())
 
 
 def take(client: KazooClient) -> None:

@@ -6,7 +6,7 @@ from uuid import uuid4
 from kazoo.client import KazooClient
 from kazoo.exceptions import NodeExistsError, NoNodeError
 
-from common import Watch, wait_for
+from common import Watch, retry, wait_for
 
 
 class Round:
@@ -22,19 +22,19 @@ class Round:
     def enter(self) -> None:
         """Waits until all runners have entered."""
         with suppress(NodeExistsError):  # The reply to the first attempt was lost.
-            self.client.retry(self.client.create, self.own, ephemeral=True, makepath=True)
-        wait_for(self.client, self._is_complete)
+            retry(self.client.create, self.own, ephemeral=True, makepath=True)
+        wait_for(self._is_complete)
 
     def leave(self) -> None:
         """Waits until all runners have left."""
-        self.client.retry(self._check_session)
+        retry(self._check_session)
         with suppress(NoNodeError):
-            self.client.retry(self.client.delete, self.own)
+            retry(self.client.delete, self.own)
 
         # The last runner to leave may have removed both znodes.
         with suppress(NoNodeError):
-            wait_for(self.client, self._is_empty)
-            self.client.retry(self.client.delete, self.ready)
+            wait_for(self._is_empty)
+            retry(self.client.delete, self.ready)
 
     def _is_complete(self, watch: Watch) -> bool:
         is_ready = self.client.exists(self.ready, watch) is not None

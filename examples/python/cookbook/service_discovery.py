@@ -7,7 +7,7 @@ from contextlib import suppress
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 
-from common import EphemeralNode, connect, wait_for_enter
+from common import EphemeralNode, connect, retry, wait_for_enter
 
 # Each instance is a child of this znode. Its name is the address, and its data is the status.
 ORDERS = "/kazoo/services/orders"
@@ -24,12 +24,12 @@ def register(client: KazooClient, host: str) -> None:
 
 
 def pick(client: KazooClient) -> None:
-    client.retry(client.ensure_path, ORDERS)
+    retry(client.ensure_path, ORDERS)
 
     available = []
-    for address in client.retry(client.get_children, ORDERS):
+    for address in retry(client.get_children, ORDERS):
         with suppress(NoNodeError):  # The instance has just left.
-            status, _stat = client.retry(client.get, f"{ORDERS}/{address}")
+            status, _stat = retry(client.get, f"{ORDERS}/{address}")
             if status == b"UP":
                 available.append(address)
     print(f"calling http://{random.choice(available)}" if available else "no instance is up")
