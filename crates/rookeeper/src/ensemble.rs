@@ -133,11 +133,24 @@ pub(crate) fn run(arguments: &Arguments) -> CommandResult<ExitCode> {
     arguments.check().map_err(CommandError::usage)?;
     let settings = Settings::read(arguments)?;
 
+    remove_ready_file(arguments);
     let outcome = match arguments.temporary {
         true => run_temporary(arguments, &settings),
         false => start_and_supervise(arguments, &settings, &arguments.dir, None),
     };
+    remove_ready_file(arguments);
     outcome.map(|()| ExitCode::SUCCESS).map_err(CommandError::new)
+}
+
+/// A script that waits for the file must not find the ports of another run.
+fn remove_ready_file(arguments: &Arguments) {
+    // The path may name a pipe or a device, which is not ours.
+    if let Some(path) = &arguments.ready_file
+        && path.symlink_metadata().is_ok_and(|it| it.is_file())
+        && let Err(error) = std::fs::remove_file(path)
+    {
+        eprint_line(&format!("cannot remove {}: {error}", path.display()));
+    }
 }
 
 fn run_temporary(arguments: &Arguments, settings: &Settings) -> io::Result<()> {

@@ -158,6 +158,7 @@ fn a_lasting_ensemble_takes_free_ports_and_a_ready_file() -> Result<()> {
     ensemble.signal(Signal::TERM)?;
     let (status, output) = ensemble.finish()?;
     ensure!(status.success() && output.matches("exited: exit status").count() == 2, "{output}");
+    here.stdout("test ! -e ready");
     Ok(())
 }
 
