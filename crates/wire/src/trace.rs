@@ -19,7 +19,7 @@ pub mod kind {
     pub const SESSION: &str = "session";
     /// A client limit is `exceeded`.
     pub const LIMIT: &str = "limit";
-    /// The verdict of a trial on a request or a watch.
+    /// The verdict of a trial on a request, a watch or an ephemeral znode.
     pub const TRIAL: &str = "trial";
 }
 
@@ -45,7 +45,7 @@ records! {
         /// Only requests that take at least this long, unless it is 0.
         pub latency_min_us: i64,
         /// If there are any, the trace is a trial. Its only lines are the verdicts of these ACLs on
-        /// requests and watches, each once for a session and an operation.
+        /// requests, watches and ephemerals, each once for a session and an operation.
         pub trial: Vec<TrialAcl>,
     }
 

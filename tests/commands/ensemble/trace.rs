@@ -11,8 +11,8 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use wire::CreateMode::{Persistent, PersistentSequential};
 use wire::{
-    Acl, CheckVersionRequest, Id, OpCode, Perms, SetAclRequest, SetDataRequest, SetWatchesRequest,
-    WriteRequest,
+    Acl, CheckVersionRequest, CreateRequest, Id, OpCode, Perms, RequestHeader, SetAclRequest,
+    SetDataRequest, SetWatchesRequest, WriteRequest,
 };
 
 use super::sessions_and_top::{SUPER, guarded, owner};
@@ -271,6 +271,79 @@ fn a_refusal_by_a_client_limit_names_its_rule() -> Result<()> {
     let is_it =
         |it: &str| it.contains("getData /old  NoAuth") && it.ends_with("client limit retired");
     assert!(output.lines().any(is_it), "{output}");
+    Ok(())
+}
+
+#[test]
+fn a_subtree_shows_the_limits_and_the_ends_of_sessions_that_concern_it() -> Result<()> {
+    let rules = "near path=/ann watches=0\nfar path=/other requestsPerSecond=1";
+    let workspace = Workspace::with(|settings| {
+        let limits = limits_line(settings.data_dir.parent().unwrap(), rules).unwrap();
+        settings.line(limits).line("rookeeper.loopbackSessionAccess=list\nminSessionTimeout=1000")
+    });
+    let address = workspace.address.parse()?;
+    let mut subtree = start_trace(&workspace, "--path /ann --errors --json")?;
+    let all = start_trace(&workspace, "--errors --json")?;
+
+    let mut other = Session::open(address, 30_000)?;
+    (0..3).try_for_each(|_| other.exists("/other", false).map(drop))?;
+    other.connection.queue(RequestHeader { xid: 9, op: 999 }, &[]);
+    other.connection.flush()?;
+    other.connection.drain_to_end()?;
+
+    let mut ann = owner(address, "ann", 2000)?;
+    assert!(ann.get_data("/ann", true).is_err());
+    subtree.wait_for_line("SessionExpired")?;
+
+    let mut lines = outline(&stop(subtree, 0));
+    lines.dedup();
+    assert_eq!(lines, ["limit exceeded ok watches", "session ended /ann SessionExpired expired"]);
+    let lines = outline(&stop(all, 0));
+    for line in [
+        "limit exceeded ok requestsPerSecond",
+        "session disconnected Unimplemented unknown opcode 999",
+        "session disconnected ConnectionLoss watches; client limit near",
+    ] {
+        assert!(lines.iter().any(|it| it == line), "{lines:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_multi_that_refuses_itself_is_explained() -> Result<()> {
+    let (workspace, address) = with_superuser();
+    let trace = start_trace(&workspace, &format!("--errors {SUPER}"))?;
+
+    let create = |path: &'static str| {
+        let acl = Some(vec![Acl::world(Perms::READ)]);
+        WriteRequest::Create(CreateRequest {
+            op: OpCode::Create,
+            path: path.into(),
+            data: None,
+            acl,
+            flags: 0,
+            ttl_ms: 0,
+        })
+    };
+    Session::open(address, 60_000)?
+        .write(&WriteRequest::Multi(vec![create("/a"), create("/a/b")]))?;
+
+    let output = stop(trace, 0);
+    assert!(output.contains("needs create on /a, whose ACL is world:anyone:r;"), "{output}");
+    Ok(())
+}
+
+#[test]
+fn a_signal_ends_a_trace_whose_reader_has_stalled() -> Result<()> {
+    let (workspace, address) = with_superuser();
+    let script = format!("mkfifo unread; exec rookeeper trace --timeout 3 {SUPER} 1<> unread");
+    let mut trace = ChildProcess::start(&mut workspace.command(&script))?;
+    trace.wait_for_line("rookeeper: tracing ")?;
+
+    // These lines exceed what a pipe holds.
+    let mut session = Session::open(address, 60_000)?;
+    (0..200).try_for_each(|_| session.exists(&"/a".repeat(400), false).map(drop))?;
+    stop(trace, 1);
     Ok(())
 }
 

@@ -219,6 +219,55 @@ fn a_client_that_would_break_stops_the_change() -> Result<()> {
 }
 
 #[test]
+fn the_silent_holder_of_a_lock_stops_the_change() -> Result<()> {
+    let here = with_tree();
+    let mut holder = Session::open(here.address.parse()?, 30_000)?;
+    holder.create("/app/b/lock", b"", CreateMode::Ephemeral)?;
+
+    let set = format!("rookeeper acl set -R /app auth::cdrwa {APP} --config zoo.cfg --observe 0.1");
+    let report = here.run(&set, 1).stdout;
+    assert!(report.contains("ephemeral /app/b/lock needs delete on /app/b"), "{report}");
+    Ok(())
+}
+
+#[test]
+fn a_client_that_is_refused_already_does_not_stop_the_change() -> Result<()> {
+    let here = with_tree();
+    let mut stray = Session::open(here.address.parse()?, 30_000)?;
+    stray.get_data("/app/b", true)?;
+    let set = format!("rookeeper acl set -R /app {APP} --config zoo.cfg --observe 0.1");
+    here.stdout(&format!("{set} auth::cdrwa --force"));
+
+    here.stdout(&format!("{set} auth::cdrwa,ip:192.0.2.1:r"));
+    Ok(())
+}
+
+#[test]
+fn the_clients_of_a_large_file_are_checked_or_nothing_is_changed() -> Result<()> {
+    let here = with_tree();
+    let mut client = Session::open(here.address.parse()?, 30_000)?;
+    let path = |number| format!("/app/b/{number:0>2000}");
+    for number in 0..300 {
+        client.create(&path(number), b"", CreateMode::Persistent)?;
+    }
+    client.get_data(&path(299), true)?;
+
+    let operator = format!("{APP} --config zoo.cfg");
+    here.stdout(&format!(
+        "rookeeper acl set -R /app auth::cdrwa {operator} --observe 0
+         rookeeper acl get -R /app --json {operator} > closed.json
+         rookeeper acl set -R /app {OPEN} {operator} --observe 0"
+    ));
+    let restore = format!("rookeeper acl set --from closed.json {operator} --observe 0.1");
+    here.expect(&restore, 1, "would break clients");
+
+    // Now no parent changes with its children, so it cannot stand for them.
+    here.stdout(&format!("rookeeper acl set /app/b auth::cdrwa {operator} --observe 0"));
+    here.expect(&restore, 1, "is not complete");
+    client.get_data(&path(299), false).map(drop)
+}
+
+#[test]
 fn clients_are_checked_under_a_chroot() -> Result<()> {
     let here = Workspace::with(|it| {
         it.line("DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=")

@@ -9,7 +9,7 @@ use ops::sessions::Surveyor;
 use super::connection::ConnectionOptions;
 
 /// How long one server may take for one request, unless `--timeout` is given.
-const TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) const SUPERUSER_ADVICE: &str = "run this command on that server with --config zoo.cfg, \
      or authenticate with --auth digest:USER:PASSWORD, SASL or --key-store";

@@ -536,6 +536,7 @@ impl ClientConnection {
                 let header =
                     ReplyHeader { xid, zxid: Zxid(-1), err: ErrorCode::Unimplemented.code() };
                 host.append(|out| write_reply(out, header, |_| {}));
+                host.on_event(ConnectionEvent::UnknownOperation(op));
                 self.close(None, host);
                 Ok(())
             }

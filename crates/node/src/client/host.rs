@@ -134,6 +134,8 @@ pub enum ConnectionEvent<'a> {
     EnsembleNameMatched,
     /// The client or the server has no ensemble name to compare.
     EnsembleNameSkipped,
+    /// A request has this unknown opcode, so the connection is closed.
+    UnknownOperation(i32),
 }
 
 /// Why the server closes a client's connection.

@@ -71,7 +71,11 @@ impl Problem {
     pub(super) fn new(member: &Row, error: &LinkError) -> Problem {
         let address = member.address.clone();
         let denied = *error == LinkError::Denied;
-        Problem { member: member.id, address, error: error.to_string(), denied }
+
+        // The cause of a failed connection starts with the address too.
+        let text = error.to_string();
+        let cause = address.as_ref().and_then(|it| text.strip_prefix(it)?.strip_prefix(": "));
+        Problem { member: member.id, error: cause.unwrap_or(&text).into(), address, denied }
     }
 
     /// A problem of the whole ensemble.

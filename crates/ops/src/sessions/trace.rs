@@ -90,6 +90,7 @@ pub struct Trace<'s> {
     next_lookup: Option<Instant>,
     has_new_member: bool,
     is_refused: bool,
+    is_cut_short: bool,
     ended: HashSet<SessionId>,
     batch: TraceBatch,
 }
@@ -111,6 +112,7 @@ impl Surveyor {
             next_lookup: Some(Instant::now() + RETRY_INTERVAL),
             has_new_member: false,
             is_refused: false,
+            is_cut_short: false,
             ended: HashSet::new(),
             batch: TraceBatch::default(),
         };
@@ -139,6 +141,11 @@ impl Trace<'_> {
         self.is_refused
     }
 
+    /// True if a member that can trace has missed something, so that another attempt may see more.
+    pub(super) fn is_cut_short(&self) -> bool {
+        self.is_cut_short
+    }
+
     /// Takes what has arrived, without waiting.
     pub fn take(&mut self) -> TraceBatch {
         self.batch.rows.sort_by_key(|row| row.time_ms);
@@ -163,6 +170,7 @@ impl Trace<'_> {
 
         let late = LinkError::Unavailable("its last lines have not arrived in time".into());
         for feed in self.feeds.iter().filter(|feed| is_behind(feed)) {
+            self.is_cut_short = true;
             self.batch.problems.push(Problem::new(&feed.member, &late));
         }
         self.take()
@@ -289,6 +297,7 @@ impl Trace<'_> {
             feed.caught_up = Some(sent);
         }
         if lost > lost_before {
+            self.is_cut_short = true;
             let text = format!("{} lines were lost, as they came too fast", lost - lost_before);
             self.batch.problems.push(Problem::new(&feed.member, &LinkError::Unavailable(text)));
         }
@@ -332,6 +341,7 @@ impl Trace<'_> {
             }
         }
 
+        self.is_cut_short |= is_running || *error == LinkError::TooManyTraces;
         self.is_refused |= error.is_lasting() || *error == LinkError::TooManyTraces;
         if error.is_lasting() {
             feed.stage = Stage::Refused;

@@ -1,6 +1,6 @@
 //! Asks the members which sessions some new ACLs would refuse.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
 
 use rookeeper_client::{Acl, SessionId};
@@ -13,6 +13,7 @@ use super::row::{Order, SessionRow, ip_of};
 use super::survey::{Problem, Surveyor};
 use super::trace::TraceBatch;
 use super::trace_row::TraceRow;
+use crate::paths::parent_of;
 
 /// The changes are sent in one request, which must stay well below a server's limit of 1 MiB.
 const REQUEST_BYTES_MAX: usize = 512 << 10;
@@ -39,6 +40,9 @@ pub struct AclTrial {
     pub passed: usize,
     /// What was not checked. The trial is complete if there is none.
     pub problems: Vec<Problem>,
+    /// True if clients were left out although their member can check them.
+    #[serde(skip)]
+    pub is_cut_short: bool,
 }
 
 /// A session that would be refused.
@@ -53,7 +57,7 @@ pub struct RefusedSession {
 /// A request or a watch that would be refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Refusal {
-    /// The name of the request, or `watch`.
+    /// The name of the request, or `watch` or `ephemeral`.
     pub operation: String,
     /// Its path.
     pub path: String,
@@ -107,15 +111,15 @@ impl Verdicts {
 }
 
 impl Surveyor {
-    /// Has the members hold `changes` against all present watches, and against the requests of the
-    /// next `duration`. It ends early if no member can do that.
+    /// Has the members hold `changes` against all present watches and ephemerals, and against the
+    /// requests of the next `duration`. It ends early if no member can do that.
     pub async fn try_acls(&self, changes: &[AclChange], duration: Duration) -> AclTrial {
         if changes.is_empty() {
             return AclTrial::default();
         }
-        let Some(filter) = to_filter(changes) else {
-            let problem = Problem::general("there are too many different ACLs for one trial");
-            return AclTrial { problems: vec![problem], ..AclTrial::default() };
+        let Some(filter) = to_filter(changes).or_else(|| to_filter(&fold(changes))) else {
+            let problems = vec![Problem::general("too many subtrees change for one check")];
+            return AclTrial { problems, is_cut_short: true, ..AclTrial::default() };
         };
 
         let mut trace = self.trace(filter, None).await;
@@ -148,8 +152,26 @@ impl Surveyor {
 
         Order::BY_ID.sort(&mut idle);
         let passed = seen.len() - refused.len();
-        AclTrial { refused: refused.into_values().collect(), idle, passed, problems }
+        AclTrial {
+            refused: refused.into_values().collect(),
+            idle,
+            passed,
+            problems,
+            is_cut_short: trace.is_cut_short(),
+        }
     }
+}
+
+/// Lets each znode stand for its children with the same ACL. That also covers children that are not
+/// among the changes, so a trial may name too many sessions, but misses none.
+fn fold(changes: &[AclChange]) -> Vec<AclChange> {
+    let acls: HashMap<&str, &[Acl<'_>]> = changes.iter().map(|it| (&*it.path, &*it.acl)).collect();
+    let is_like_parent = |change: &&AclChange| {
+        parent_of(&change.path).is_some_and(|parent| acls.get(parent) == Some(&&*change.acl))
+    };
+
+    let roots = changes.iter().filter(|change| !is_like_parent(change));
+    roots.map(|root| AclChange { recursive: true, ..root.clone() }).collect()
 }
 
 /// Returns `None` if the changes do not fit into a request.

@@ -379,6 +379,9 @@ impl ConnectionHost for Host<'_> {
             }
             ConnectionEvent::EnsembleNameMatched => recorder.add(Counter::EnsembleAuthSuccess, 1),
             ConnectionEvent::EnsembleNameSkipped => recorder.add(Counter::EnsembleAuthSkip, 1),
+            ConnectionEvent::UnknownOperation(code) => {
+                self.trace_close(ErrorCode::Unimplemented, || format!("unknown opcode {code}"));
+            }
         }
     }
 }

@@ -33,6 +33,10 @@ impl LimitHost for Host<'_> {
                 self.trace_excess(rule, kind);
             }
             LimitEvent::Overflowed => self.worker.recorder.refused(Refusal::LimitQueue),
+            LimitEvent::Disconnected(rule, kind) => {
+                let describe = || format!("{}; client limit {}", kind.name(), rule.name);
+                self.trace_close(ErrorCode::ConnectionLoss, describe);
+            }
             LimitEvent::SessionClosed(rule) => {
                 let peer = self.client.peer;
                 let session = self.client.state.session();

@@ -83,7 +83,7 @@ impl Host<'_> {
         // A rule that only reports does nothing to the client.
         if self.traces().is_active() && !rule.is_report_only {
             let client = Client::of(self.client);
-            let notice = Notice::Exceeded(rule.name.clone(), limit);
+            let notice = Notice::Exceeded(rule.clone().into(), limit);
             self.with_replica(|it| self.traces().record_notice(&it.tree, &client, &notice));
         }
     }

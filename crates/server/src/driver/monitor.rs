@@ -178,11 +178,11 @@ impl Monitor for DriverShell<'_> {
     }
 
     fn on_applying(&mut self, entry: &LogEntry<'_>, tree: &Tree) {
+        self.audit(|tracker| tracker.handle_applying(entry, tree));
+        self.track_session_ends(&entry.header, tree);
         if self.is_traced {
             self.record_observations(tree);
         }
-        self.audit(|tracker| tracker.handle_applying(entry, tree));
-        self.track_session_ends(&entry.header, tree);
     }
 
     fn on_applied(&mut self, header: &TxnHeader, outcome: &Outcome<'_>) {

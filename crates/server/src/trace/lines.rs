@@ -1,9 +1,11 @@
 //! Builds the lines of a trace from requests, watch events and the lives of sessions.
 
-use node::{LimitKind, RestoredWatch, WatchType, restored_watches};
+use node::{LimitKind, LimitRule, RestoredWatch, WatchType, restored_watches};
 use tree::AclList;
-use wire::trace::{TraceLine, TraceRefusal, kind};
-use wire::{AddWatchMode, ErrorCode, EventType, OpCode, Perms, ReadRequest, Text};
+use wire::trace::{SESSION_ENDED, TraceLine, TraceRefusal, kind};
+use wire::{
+    AddWatchMode, ErrorCode, EventType, OpCode, Perms, ReadRequest, Text, WriteRequest, path,
+};
 
 use super::client::Client;
 use super::operation::{Operation, is_multi_read, name_of, visit_operations};
@@ -43,8 +45,8 @@ pub(crate) enum Notice {
     Withheld(EventType, String, AclList),
     /// The session has taken this step.
     Session { step: &'static str, error: Option<ErrorCode>, detail: Option<String> },
-    /// The client exceeds this limit of the rule with this name.
-    Exceeded(String, LimitKind),
+    /// The client exceeds this limit of the rule.
+    Exceeded(Box<LimitRule>, LimitKind),
 }
 
 /// What the operations of one request contribute to its line.
@@ -119,7 +121,9 @@ impl Scene<'_> {
                 summary.error = NO_AUTH;
             }
             if is_cause && summary.error == NO_AUTH && limits.is_empty() {
-                summary.refusal = self.find_refusal(client, operation);
+                summary.refusal = self
+                    .find_refusal(client, operation)
+                    .or_else(|| self.find_own_refusal(exchange, operation));
             }
 
             let is_selected = self.tracer.selects_path(Some(operation.path));
@@ -154,6 +158,21 @@ impl Scene<'_> {
             let is_refused = !self.permits(acl, need.perms, client);
             is_refused.then(|| self.refusal(need.perms, need.znode, acl))
         })
+    }
+
+    /// The ACL of a znode that the failed multi itself would have created.
+    fn find_own_refusal(
+        &self,
+        exchange: &Exchange<'_>,
+        operation: Operation<'_>,
+    ) -> Option<TraceRefusal<'static>> {
+        let need = operation.needs[0]?;
+        let multi = WriteRequest::decode(exchange.op, exchange.body, self.settings.limits).ok()?;
+
+        let earlier = multi.parts().iter().take(exchange.reply.failed_part?);
+        let create =
+            earlier.filter_map(WriteRequest::as_create).rfind(|it| it.path == need.znode)?;
+        Some(self.refusal(need.perms, need.znode, create.acl.as_deref()?))
     }
 
     /// The watch that an operation has set. A read sets none if it fails, except `exists`.
@@ -259,27 +278,47 @@ impl Scene<'_> {
             Notice::Withheld(event, path, acl) => {
                 self.record_event(client, *event, path, Some(acl))
             }
-            Notice::Session { step, error, detail }
-                if self.selects_notice(None, error.is_some()) =>
-            {
-                self.push(client, || TraceLine {
-                    kind: kind::SESSION.into(),
-                    operation: (*step).into(),
-                    error: error.map_or(0, ErrorCode::code),
-                    detail: detail.as_deref().map(Text::from),
-                    ..TraceLine::default()
-                });
+            Notice::Session { step, error, detail } => {
+                let ephemeral =
+                    (*step == SESSION_ENDED).then(|| self.find_ephemeral(client)).flatten();
+                if self.selects_notice(ephemeral.as_deref(), error.is_some()) {
+                    self.push(client, || TraceLine {
+                        kind: kind::SESSION.into(),
+                        operation: (*step).into(),
+                        path: ephemeral.map(|path| self.show(&path)),
+                        error: error.map_or(0, ErrorCode::code),
+                        detail: detail.as_deref().map(Text::from),
+                        ..TraceLine::default()
+                    });
+                }
             }
-            Notice::Exceeded(rule, limit) if self.selects_notice(None, true) => {
-                self.push(client, || TraceLine {
-                    kind: kind::LIMIT.into(),
-                    operation: "exceeded".into(),
-                    detail: Some(limit.name().into()),
-                    limits: vec![rule.into()],
-                    ..TraceLine::default()
-                });
-            }
-            Notice::Session { .. } | Notice::Exceeded(..) => {}
+            Notice::Exceeded(rule, limit) => self.record_excess(client, rule, *limit),
+        }
+    }
+
+    /// An ephemeral znode of the client in the filter's subtree. No request shows its deletion.
+    fn find_ephemeral(&self, client: &Client) -> Option<String> {
+        let root = Some(self.tracer.filter.path.trim_end_matches('/'))
+            .filter(|_| !self.tracer.selects_path(None))?;
+        let mut owned = self.tree.ephemerals_with_prefix(client.session, root);
+        owned.find(|path| self.tracer.selects_path(Some(path)))
+    }
+
+    fn record_excess(&self, client: &Client, rule: &LimitRule, limit: LimitKind) {
+        // A rule can delay requests in the filter's subtree unless its own subtrees are elsewhere.
+        let root = &*self.tracer.filter.path;
+        let overlaps = |it: &String| path::is_within(it, root) || path::is_within(root, it);
+        let is_related =
+            root.is_empty() || rule.paths.is_empty() || rule.paths.iter().any(overlaps);
+
+        if is_related && self.selects_notice(Some(root), true) {
+            self.push(client, || TraceLine {
+                kind: kind::LIMIT.into(),
+                operation: "exceeded".into(),
+                detail: Some(limit.name().into()),
+                limits: vec![rule.name.as_str().into()],
+                ..TraceLine::default()
+            });
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! - `client`: who a line is about. `operation`: what a request asks for, and what that needs.
 //! - `tracer`: one operator's filter, and its `lines` in a `buffer`.
-//! - `trial`: holds ACLs that are not set yet against requests and watches.
+//! - `trial`: holds ACLs that are not set yet against requests, watches and ephemerals.
 //!
 //! # Invariants
 //! - Without a trace, a request costs the test of a flag.
@@ -54,7 +54,7 @@ impl Traces {
         self.is_active.load(Ordering::Relaxed)
     }
 
-    /// Starts a trace for the session that asks. A trial also scans the watches of `connections`.
+    /// Starts a trace for the session that asks. A trial also scans what `connections` have.
     pub(crate) fn start(
         &self,
         query: Query<'_>,
@@ -90,7 +90,7 @@ impl Traces {
         tracer.buffer.lock().confirm(cursor);
 
         let scene = Scene { settings: &self.settings, tree: &replica.tree, tracer };
-        let is_scanning = scene.scan_watches(replica, find_client);
+        let is_scanning = scene.scan(replica, find_client);
         Ok(tracer.buffer.lock().encode_page(members, is_scanning))
     }
 

@@ -1,4 +1,4 @@
-//! Holds ACLs that are not set yet against the requests and the watches of each session.
+//! Holds ACLs that are not set yet against the requests, watches and ephemerals of each session.
 //!
 //! A trial reports each verdict once, so its lines grow with the sessions and not with the load.
 
@@ -8,7 +8,7 @@ use std::iter;
 use base::SessionId;
 use node::{Replica, WatchType};
 use parking_lot::Mutex;
-use tree::{ConnId, PathCursor, Watches};
+use tree::{ConnId, PathCursor};
 use wire::trace::{TraceLine, TrialAcl, TrialEntry, kind};
 use wire::{Acl, AddWatchMode, ErrorCode, Id, Perms, WatchedKind, path};
 
@@ -18,10 +18,11 @@ use super::operation::{Need, name_of, visit_operations};
 use super::tracer::Scene;
 use crate::memory::MemoryBudget;
 
-/// The operation of a verdict on a watch.
+/// The operations of a verdict on a watch, and on an ephemeral znode.
 const WATCH: &str = "watch";
+const EPHEMERAL: &str = "ephemeral";
 
-/// One poll scans about this many watches and connections, in the core's turn.
+/// One poll scans about this many paths and connections, in the core's turn.
 const SCAN_WORK: usize = 2048;
 
 /// A session, and the operation and permissions that it would be refused; none if it would pass.
@@ -33,12 +34,14 @@ struct NewAcl {
     entries: Vec<Acl<'static>>,
 }
 
-/// The watches from before the trial that are yet to be looked at.
+/// The watches and ephemerals from before the trial that are yet to be looked at.
+#[derive(Default)]
 struct Scan {
     /// The cursors belong to the last one.
     connections: Vec<ConnId>,
     data: PathCursor,
     children: PathCursor,
+    ephemerals: PathCursor,
 }
 
 pub(super) struct Trial {
@@ -56,11 +59,7 @@ impl Trial {
             (path, NewAcl { is_recursive, entries: entries.into_iter().map(entry).collect() })
         });
 
-        let scan = Scan {
-            connections: connections.collect(),
-            data: PathCursor::default(),
-            children: PathCursor::default(),
-        };
+        let scan = Scan { connections: connections.collect(), ..Scan::default() };
         Trial { acls: acls.collect(), reported: Mutex::default(), scan: scan.into() }
     }
 
@@ -93,12 +92,13 @@ impl Trial {
 
 impl Scan {
     /// The next slice of the last connection's watches; `None` after its last one.
-    fn next_paths(&mut self, watches: &Watches, replica: &Replica) -> Option<Vec<String>> {
+    fn next_watches(&mut self, replica: &Replica) -> Option<Vec<String>> {
+        let Replica { tree, watches } = replica;
         let conn = *self.connections.last()?;
         if !self.data.is_done() {
-            Some(watches.next_paths_of(&replica.tree, conn, &mut self.data))
+            Some(watches.with(|it| it.next_paths_of(tree, conn, &mut self.data)))
         } else if !self.children.is_done() {
-            Some(watches.next_parents_of(&replica.tree, conn, &mut self.children))
+            Some(watches.with(|it| it.next_parents_of(tree, conn, &mut self.children)))
         } else {
             None
         }
@@ -106,8 +106,7 @@ impl Scan {
 
     fn end_connection(&mut self) {
         self.connections.pop();
-        self.data = PathCursor::default();
-        self.children = PathCursor::default();
+        *self = Scan { connections: std::mem::take(&mut self.connections), ..Scan::default() };
     }
 }
 
@@ -133,8 +132,8 @@ impl Scene<'_> {
         });
     }
 
-    /// Looks at a slice of the watches from before a trial. Returns true if more are left.
-    pub(super) fn scan_watches(
+    /// Looks at a slice of what the sessions had before a trial. Returns true if more is left.
+    pub(super) fn scan(
         &self,
         replica: &Replica,
         find_client: impl Fn(ConnId) -> Option<Client>,
@@ -149,22 +148,39 @@ impl Scene<'_> {
                 return true;
             }
 
-            let client = find_client(conn).filter(|it| self.tracer.selects(self.settings, it));
-            let paths = replica.watches.with(|watches| scan.next_paths(watches, replica));
-            work += 1 + paths.as_ref().map_or(0, Vec::len);
-            let (Some(client), Some(paths)) = (client, paths) else {
+            work += 1;
+            let Some(client) =
+                find_client(conn).filter(|it| self.tracer.selects(self.settings, it))
+            else {
                 scan.end_connection();
                 continue;
             };
 
-            for path in paths {
-                let kind = WatchedKind::PersistentRecursive;
-                let is_recursive =
-                    replica.watches.with(|watches| watches.contains(self.tree, conn, &path, kind));
-                self.try_watch(trial, &client, &path, is_recursive);
+            if let Some(paths) = scan.next_watches(replica) {
+                work += paths.len();
+                for path in paths {
+                    let kind = WatchedKind::PersistentRecursive;
+                    let is_recursive =
+                        replica.watches.with(|it| it.contains(self.tree, conn, &path, kind));
+                    self.try_watch(trial, &client, &path, is_recursive);
+                }
+            } else if !scan.ephemerals.is_done() {
+                let paths = self.tree.next_ephemerals(client.session, &mut scan.ephemerals);
+                work += paths.len();
+                paths.iter().for_each(|path| self.try_ephemeral(trial, &client, path));
+            } else {
+                scan.end_connection();
             }
         }
         false
+    }
+
+    /// The holder of a lock sends nothing until it releases the lock, by deleting its znode.
+    fn try_ephemeral(&self, trial: &Trial, client: &Client, path: &str) {
+        if let Some((parent, _)) = path::split(path) {
+            let need = Need { znode: parent, perms: Perms::DELETE, is_deep: false };
+            self.try_need(trial, client, EPHEMERAL, path, need);
+        }
     }
 
     /// An event is sent only to a client that may read its znode.
@@ -197,6 +213,14 @@ impl Scene<'_> {
         }
 
         let refusing = changed.find(|(_, acl)| !self.permits(acl, perms, client));
+
+        // What is refused already does not break. The descendants of a znode may still be open.
+        let is_refused_now =
+            |znode| self.tree.node(znode).is_some_and(|it| !self.permits(it.acl(), perms, client));
+        if refusing.is_some() && !is_deep && is_refused_now(znode) {
+            return;
+        }
+
         if trial.is_new((client.session, refusing.map(|_| (operation, perms)))) {
             self.push(client, || TraceLine {
                 kind: kind::TRIAL.into(),

@@ -9,12 +9,17 @@ use formats::connect_string::split_chroot;
 use formats::escape::escape_json;
 use ops::sessions::{Surveyor, TraceBatch, TraceFilter, TraceRow};
 use platform::signal::{Listener, Signal};
+use tokio::sync::oneshot;
 
 use super::client_filter::ClientFilter;
 use super::{TIMEOUT_HELP, new_surveyor, print_problems, trace_line};
 use crate::common::duration;
 use crate::common::runtime::run_client;
 use crate::common::session::{Options, parse_path};
+use crate::common::surveyor::TIMEOUT;
+
+/// After a signal, the last lines may take `--timeout`, and then the sessions are closed.
+const EXIT_GRACE: Duration = Duration::from_secs(1);
 
 /// Print the requests, watches and sessions of all clients, live.
 ///
@@ -103,9 +108,8 @@ impl Trace {
         printer.print(trace.take());
 
         // Until here, a signal ends the command as it ends any other.
-        let listen = |signal| Listener::new(signal).map_err(CommandError::unavailable);
-        let mut interrupt = listen(Signal::Interrupt)?;
-        let mut terminate = listen(Signal::Terminate)?;
+        let timeout = self.options.connection.timeout.unwrap_or(TIMEOUT);
+        let mut stopped = listen_for_stop(timeout + EXIT_GRACE)?;
 
         match trace.coverage() {
             (_, 0) => return Err(CommandError::new("no server has the id that --member names")),
@@ -121,8 +125,7 @@ impl Trace {
         while printer.lines_left > 0 {
             tokio::select! {
                 batch = trace.next() => printer.print(batch),
-                () = interrupt.recv() => break,
-                () = terminate.recv() => break,
+                _ = &mut stopped => break,
             }
         }
 
@@ -155,4 +158,26 @@ impl Trace {
             ..self.clients.to_trace_filter(only)
         })
     }
+}
+
+/// Reports SIGINT or SIGTERM. The command cannot react while its reader blocks the output, so
+/// another thread ends the process after `deadline`.
+fn listen_for_stop(deadline: Duration) -> CommandResult<oneshot::Receiver<()>> {
+    let listen = |signal| Listener::new(signal).map_err(CommandError::unavailable);
+    let mut interrupt = listen(Signal::Interrupt)?;
+    let mut terminate = listen(Signal::Terminate)?;
+
+    let (stop, stopped) = oneshot::channel();
+    tokio::spawn(async move {
+        tokio::select! {
+            () = interrupt.recv() => {}
+            () = terminate.recv() => {}
+        }
+
+        // The receiver is gone if the command is ending anyway.
+        let _ = stop.send(());
+        tokio::time::sleep(deadline).await;
+        std::process::exit(1);
+    });
+    Ok(stopped)
 }

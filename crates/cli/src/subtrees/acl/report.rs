@@ -56,7 +56,7 @@ pub(super) fn plan(plan: &AclSummary) -> Vec<String> {
 }
 
 pub(super) fn check(check: &Check, time: Duration) -> Vec<String> {
-    let AclTrial { refused, idle, passed, problems } = match check {
+    let AclTrial { refused, idle, passed, problems, .. } = match check {
         Check::Needless => return vec!["No client loses a permission.".to_owned()],
         Check::Skipped => return vec!["Clients: not checked, because of --observe 0.".to_owned()],
         Check::Done(trial) => trial,

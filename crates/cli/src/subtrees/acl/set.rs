@@ -21,10 +21,10 @@ use crate::subtrees::wide_session::with_wide_session;
 
 /// Change the ACL of a znode or a subtree, or put saved ACLs back.
 ///
-/// The servers first check their clients' requests and watches against the new ACL. If one would be
-/// refused, nothing is changed. That check needs the permission of `rookeeper sessions`. Without it,
-/// or on Apache ZooKeeper, the clients are "not checked": a dry run exits with 1, and a real run goes
-/// on. New znodes do not inherit an ACL.
+/// The servers first check their clients' requests, watches and ephemeral znodes against the new
+/// ACL. If one would be refused, nothing is changed. That check needs the permission of `rookeeper
+/// sessions`. Without it, or on Apache ZooKeeper, the clients are "not checked": a dry run exits with
+/// 1, and a real run goes on. New znodes do not inherit an ACL.
 #[derive(clap::Args)]
 #[command(
     after_help = "Examples:\n  rookeeper acl set -R /app sasl:app:cdrwa --config zoo.cfg --dry-run --observe 1m\n  rookeeper acl set -R /app auth::cdrwa,world:anyone:r --auth digest:app:PASSWORD\n  rookeeper acl set --from acls.json --config zoo.cfg"
@@ -56,7 +56,7 @@ pub struct Set {
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = parse_observation)]
     observe: Duration,
 
-    /// Go on even if clients would be refused.
+    /// Go on even if clients would be refused, or their check was cut short.
     #[arg(long, short)]
     force: bool,
 
@@ -166,7 +166,9 @@ impl Set {
 
     /// Fails if the check forbids the change. A dry run is there for the check, so it needs all of it.
     fn judge(&self, check: &Check) -> CommandResult {
-        let Some(AclTrial { refused, problems, .. }) = check.trial() else { return Ok(()) };
+        let Some(AclTrial { refused, problems, is_cut_short, .. }) = check.trial() else {
+            return Ok(());
+        };
         if !refused.is_empty() && !self.force {
             let error = CommandError::new("the new ACL would break clients");
             return Err(error.advise("give them a login or an entry first, or add --force"));
@@ -174,6 +176,10 @@ impl Set {
         if !problems.is_empty() && self.dry_run {
             let error = CommandError::new("some clients were not checked");
             return Err(error.advise("--observe 0 gives the plan alone"));
+        }
+        if *is_cut_short && !self.force {
+            let error = CommandError::new("the check of the clients is not complete");
+            return Err(error.advise("run this again, or add --force"));
         }
         Ok(())
     }

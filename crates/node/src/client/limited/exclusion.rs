@@ -45,6 +45,7 @@ impl ClientConnection {
             host.on_limit_event(LimitEvent::SessionClosed(binding.rule()));
             self.evict_session(now_ms, host);
         } else {
+            host.on_limit_event(LimitEvent::Disconnected(binding.rule(), kind));
             self.close(None, host);
         }
         None

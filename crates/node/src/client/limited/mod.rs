@@ -76,6 +76,8 @@ pub enum LimitEvent<'a> {
     Exceeded(&'a LimitRule, LimitKind),
     /// A request has failed because too many wait, or because its session is closing.
     Overflowed,
+    /// The client has waited too long for this count of the rule, and is disconnected.
+    Disconnected(&'a LimitRule, LimitKind),
     /// This rule has denied the client for one session timeout, and ends its session.
     SessionClosed(&'a LimitRule),
 }
