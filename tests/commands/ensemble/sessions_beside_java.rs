@@ -34,7 +34,10 @@ fn list_and_close(kinds: &[Kind; 2], java: u16) -> Result<()> {
         ensure!(row["ephemerals"] == 1 && row["watches"].is_null() == (member == java), "{list}");
         ensure!(list["complete"] == false && list["problems"][0]["member"] == java, "{list}");
         ensure!(row["errors"].is_null() == (member == java), "{list}");
-        sessions(&ensemble, &["disconnect", &id], i32::from(member == java))?;
+        let disconnect = ["sessions", "disconnect", &id, "--timeout", "30", "--server"];
+        let output =
+            Runner::rookeeper().args(disconnect).arg(ensemble.connect_string()).output()?;
+        ensure!(output.status.code() == Some(i32::from(member == java)), "{output:?}");
         sessions(&ensemble, &["close", &id], 0)?;
         session.connection.drain_to_end()?;
         let error = session.reconnect(ensemble.addr(member)).err().map(|it| it.to_string());
