@@ -25,6 +25,10 @@ use crate::subtree::batch::{DELETE_OVERHEAD_BYTES, MULTI_BYTES_MAX, Write, send}
 /// behind it.
 const BATCH_MAX: usize = 250;
 
+/// Long paths end a batch early. The command and a server whose memory is full each copy them
+/// several times.
+const BATCH_BYTES_MAX: usize = 64 << 10;
+
 /// A low rate is spread over this many batches per second.
 const BATCHES_PER_SECOND: usize = 10;
 
@@ -111,7 +115,7 @@ impl<'a> Deletion<'a> {
         let mut fits = |target: &Target| {
             znodes += target.facts.znodes as usize;
             bytes += target.path.len() + DELETE_OVERHEAD_BYTES;
-            znodes <= znodes_max && bytes <= MULTI_BYTES_MAX
+            znodes <= znodes_max && bytes <= BATCH_BYTES_MAX
         };
 
         // The first target goes even if it exceeds a limit alone.

@@ -27,7 +27,7 @@ const NAME_COPIES: usize = 4;
 const LONG_NAME_BYTES: usize = 1024;
 
 /// A batch is complete once its names and their entries take this much.
-const BATCH_BYTES: usize = 256 << 10;
+const BATCH_BYTES: usize = 64 << 10;
 
 /// The server on this machine that a command is connected to.
 #[derive(Clone, Debug)]

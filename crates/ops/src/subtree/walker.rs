@@ -22,7 +22,7 @@ pub(crate) const BATCH_ZNODES: usize = 500;
 const DATA_BYTES_MAX: usize = 1 << 20;
 
 /// A round ends early once its paths have this size. Each is copied several times on its way.
-const PATH_BYTES_MAX: usize = 128 << 10;
+const PATH_BYTES_MAX: usize = 64 << 10;
 
 /// How many paths a round looks ahead, and how many more its lists may add. A wider directory is
 /// listed alone, or both the client and the server would hold many long lists at once.
@@ -65,7 +65,7 @@ impl Walker {
     async fn send_entries(&mut self, batches: &mpsc::Sender<Batch>) -> Result<(), WalkError> {
         while !self.levels.is_empty() {
             let mut ready = Vec::with_capacity(BATCH_ZNODES);
-            while ready.len() < BATCH_ZNODES / 2 && !self.levels.is_empty() {
+            while !is_batch(&ready) && !self.levels.is_empty() {
                 self.advance(&mut ready).await?;
             }
 
@@ -331,6 +331,12 @@ impl Level {
         self.frontier = Frontier::new(names.into_iter().map(item).collect());
         Ok(true)
     }
+}
+
+/// True if the entries are enough to be passed on. With long paths, a few are.
+fn is_batch(ready: &[Entry]) -> bool {
+    ready.len() >= BATCH_ZNODES / 2
+        || ready.iter().map(|entry| entry.path.len()).sum::<usize>() >= PATH_BYTES_MAX / 2
 }
 
 /// Returns how many of the first values with these sizes make a batch of reads.
