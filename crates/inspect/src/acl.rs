@@ -25,3 +25,10 @@ pub fn letters(perms: i32) -> String {
         .map(|(letter, _)| letter)
         .collect()
 }
+
+/// The permissions with these letters as words, such as `read`.
+#[must_use]
+pub fn names(letters: &str) -> Vec<&'static str> {
+    let all = [('r', "read"), ('w', "write"), ('c', "create"), ('d', "delete"), ('a', "admin")];
+    all.iter().filter(|(letter, _)| letters.contains(*letter)).map(|(_, name)| *name).collect()
+}

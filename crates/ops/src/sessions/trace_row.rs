@@ -1,20 +1,11 @@
 //! A line of a trace, as commands and the console show it.
 
-use inspect::acl::text;
+use inspect::acl::{letters, names, text};
 use rookeeper_client::SessionId;
 use serde::Serialize;
-use wire::Perms;
 use wire::trace::{TraceLine, TraceRefusal, kind};
 
 use super::row::result_name;
-
-const PERMISSION_NAMES: [(i32, &str); 5] = [
-    (Perms::CREATE, "create"),
-    (Perms::DELETE, "delete"),
-    (Perms::READ, "read"),
-    (Perms::WRITE, "write"),
-    (Perms::ADMIN, "admin"),
-];
 
 /// One line of `rookeeper trace --json`.
 #[derive(Clone, Debug, Serialize)]
@@ -96,7 +87,6 @@ pub struct AclRefusal {
 impl AclRefusal {
     fn new(refusal: TraceRefusal<'_>, identities: &[String]) -> AclRefusal {
         let TraceRefusal { perms, znode, acl, entry_count } = refusal;
-        let names = PERMISSION_NAMES.iter().filter(|(bit, _)| perms & bit != 0).map(|it| it.1);
 
         // Without the hashes, such an ACL would seem to allow the request.
         let mut users = acl.iter().filter(|it| it.id.scheme() == "digest" && it.perms & perms != 0);
@@ -104,7 +94,7 @@ impl AclRefusal {
             users.any(|it| identities.contains(&format!("digest:{}", it.id.name())));
 
         AclRefusal {
-            permission: Vec::from_iter(names).join(" or "),
+            permission: names(&letters(perms)).join(" or "),
             znode: znode.into(),
             acl: acl.iter().map(text).collect(),
             entry_count,

@@ -12,9 +12,6 @@ use crate::common::output::{CommandOutput, align_columns};
 use crate::common::session::{Options, parse_path};
 use crate::subtrees::wide_session::with_wide_session;
 
-const PERMISSIONS: [(char, &str); 5] =
-    [('r', "read"), ('w', "write"), ('c', "create"), ('d', "delete"), ('a', "admin")];
-
 /// List what the ACLs let clients without a login read or change, by subtree.
 ///
 /// A row counts a subtree without the parts that have rows of their own. Create and delete apply to
@@ -57,10 +54,7 @@ fn cells(subtree: &AnonymousSubtree) -> [String; 3] {
 }
 
 fn describe(Grants { anyone, addresses }: &Grants) -> String {
-    let names = |letters: &str| {
-        let granted = PERMISSIONS.iter().filter(|(letter, _)| letters.contains(*letter));
-        Vec::from_iter(granted.map(|(_, name)| *name)).join(", ")
-    };
+    let names = |letters: &str| inspect::acl::names(letters).join(", ");
 
     let everywhere = (!anyone.is_empty()).then(|| names(anyone));
     let by_address = addresses.iter().map(|(ip, letters)| format!("{} from {ip}", names(letters)));
