@@ -411,3 +411,31 @@ fn a_session_is_followed_from_member_to_member_until_it_ends() -> Result<()> {
     assert_eq!(output.lines().filter(expiry).count(), 1, "{output}");
     Ok(())
 }
+
+#[test]
+fn a_member_that_joins_is_traced_and_its_gap_is_named() -> Result<()> {
+    let mut workspace = Workspace::without_server();
+    let script = "exec rookeeper ensemble --temporary --servers 2 --observers 1 2> log";
+    let mut ensemble = workspace.command(script).start()?;
+    let servers = ensemble.wait_for_line("")?;
+    let (voters, observer) = servers.rsplit_once(',').unwrap();
+    workspace.address = voters.into();
+    workspace.stdout(
+        "rookeeper get /zookeeper/config | grep server.3 > line; rookeeper cluster remove 3",
+    );
+
+    let mut trace = start_trace(&workspace, "--path /joined")?;
+    workspace.stdout("rookeeper cluster add $(cat line)");
+    trace.wait_for_line("traced from now on")?;
+    workspace.stdout(&format!("rookeeper create /joined --server {observer}"));
+
+    let output = stop(trace, 1);
+    assert!(output.contains("has joined") && output.contains("create /joined  ok"), "{output}");
+    Ok(())
+}
+
+#[test]
+fn a_server_that_is_down_is_named_once() {
+    let output = Workspace::without_server().run("rookeeper trace --server $CLOSED", 125);
+    assert_eq!(output.stderr.matches("127.0.0.1:").count(), 1, "{}", output.stderr);
+}

@@ -137,6 +137,7 @@ export default {
     "cons 不在 4lw.commands.whitelist 中，无法列出其客户端",
   "the identities, byte rates, watches and paths of its clients are missing": "缺少其客户端的身份、流量、监听和路径",
   "its clients are not traced": "其客户端未被跟踪",
+  "it has joined, and its clients are not traced yet": "它刚刚加入，其客户端尚未被跟踪",
   "its clients are traced from now on": "从现在起跟踪其客户端",
   "too many traces run there": "该服务器上运行的跟踪过多",
   "{count} lines were lost, as they came too fast": "产生速度过快，丢失了 {count} 行",

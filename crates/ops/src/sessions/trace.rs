@@ -88,7 +88,10 @@ pub struct Trace<'s> {
     next_round: Instant,
     /// When the members may be looked up again; `None` while they are.
     next_lookup: Option<Instant>,
+    /// True from a page that names an unknown member until the next lookup.
     has_new_member: bool,
+    /// The members that have joined since the start.
+    joined: HashSet<i64>,
     is_refused: bool,
     is_cut_short: bool,
     ended: HashSet<SessionId>,
@@ -111,6 +114,7 @@ impl Surveyor {
             next_round: Instant::now(),
             next_lookup: Some(Instant::now() + RETRY_INTERVAL),
             has_new_member: false,
+            joined: HashSet::new(),
             is_refused: false,
             is_cut_short: false,
             ended: HashSet::new(),
@@ -258,13 +262,13 @@ impl Trace<'_> {
                 Some(feed) if feed.member.error.is_some() => feed.member = member,
                 Some(_) => {}
                 None => self.feeds.push(Feed {
+                    is_reported: member.id.is_some_and(|id| self.joined.contains(&id)),
                     member,
                     stage: Stage::Stopped,
                     is_busy: false,
                     backoff_until: now,
                     caught_up: None,
                     has_failed: false,
-                    is_reported: false,
                 }),
             }
         }
@@ -302,10 +306,25 @@ impl Trace<'_> {
             self.batch.problems.push(Problem::new(&feed.member, &LinkError::Unavailable(text)));
         }
 
-        let is_known = |id| self.feeds.iter().any(|feed| feed.member.id == Some(id));
-        self.has_new_member |= self.follows_members && !members.iter().all(|id| is_known(id.0));
+        if self.follows_members {
+            members.into_iter().for_each(|id| self.note_member(id.0));
+        }
         self.add_rows(rows);
         Ok(())
+    }
+
+    /// Reports a member that is not traced yet. It may serve clients before a lookup has found it.
+    fn note_member(&mut self, id: i64) {
+        if self.feeds.iter().any(|feed| feed.member.id == Some(id)) {
+            return;
+        }
+
+        self.has_new_member = true;
+        if self.joined.insert(id) {
+            let problem = Problem::general("it has joined, and its clients are not traced yet");
+            self.batch.problems.push(Problem { member: Some(id), ..problem });
+            self.is_cut_short = true;
+        }
     }
 
     fn add_rows(&mut self, rows: Vec<TraceRow>) {
