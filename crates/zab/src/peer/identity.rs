@@ -89,9 +89,12 @@ impl<P: Clone> Peer<P> {
     ) {
         self.record_identity(from, report);
 
-        self.update_least_history(now_ms);
+        // A loader's report shows no data, so it lowers the least history. Before the hold has
+        // begun, that would let empty voters elect one of them.
         if self.find_loader().is_some() {
             self.update_empty_voter(now_ms);
+        } else {
+            self.update_least_history(now_ms);
         }
         self.drain_election(now_ms);
     }

@@ -192,17 +192,21 @@ fn data_without_an_id_can_win_an_election() {
     });
 }
 
+fn announce_loading(run: &mut Run, loader: ServerId, to: ServerId) {
+    let loading = IdentityReport { is_loading: true, ..IdentityReport::default() };
+    let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::NONE, leader: loader };
+    let abstention = Notification { state: State::Looking, vote, round: 0 };
+    run.cluster.handle(to, Input::Identified(loader, Some(Arc::new(loading))));
+    run.cluster.handle(to, Input::Notified(loader, abstention));
+}
+
 #[test]
 fn an_empty_voter_waits_for_one_that_is_loading() {
     in_any_order(|run| {
         run.set_volume(1, OLDER, stored(true));
         run.start_as(&[1, 2], true);
 
-        let loading = IdentityReport { is_loading: true, ..IdentityReport::default() };
-        let vote = Vote { epoch: Epoch::ZERO, zxid: Zxid::NONE, leader: ServerId(3) };
-        let abstention = Notification { state: State::Looking, vote, round: 0 };
-        run.cluster.handle(ServerId(2), Input::Identified(ServerId(3), Some(Arc::new(loading))));
-        run.cluster.handle(ServerId(2), Input::Notified(ServerId(3), abstention));
+        announce_loading(run, ServerId(3), ServerId(2));
         run.pass_ms(3 * TIMING.init_ms);
 
         assert!(run.cluster.leaders.is_empty(), "the stale member leads");
@@ -223,6 +227,28 @@ fn empty_voters_found_no_ensemble_without_a_voter_that_is_claimed_to_have_data()
         // The voter's own report overrides the claim.
         run.start_as(&[3], true);
         run.await_common_id();
+    });
+}
+
+/// The report of a voter that is loading shows no data, and takes the place of the claim.
+#[test]
+fn empty_voters_found_no_ensemble_when_the_claimed_voter_begins_to_load() {
+    in_any_order(|run| {
+        run.start_as(&[1, 2], true);
+        for id in [1, 2].map(ServerId) {
+            run.cluster.handle(id, Input::DataClaimed(ServerId(3)));
+            run.cluster.handle(id, Input::Unreachable(ServerId(3)));
+        }
+        run.pass_ms(3 * TIMING.init_ms);
+
+        (1..=2).for_each(|id| announce_loading(run, ServerId(3), ServerId(id)));
+        run.pass_ms(3 * TIMING.init_ms);
+        assert!(run.cluster.leaders.is_empty(), "an empty member leads");
+
+        // The loader closes its connections before it takes part in the election.
+        (1..=2).for_each(|id| run.cluster.handle(ServerId(id), Input::Unreachable(ServerId(3))));
+        run.pass_ms(3 * TIMING.init_ms);
+        assert!(run.cluster.leaders.is_empty(), "an empty member leads after the load");
     });
 }
 
