@@ -215,6 +215,21 @@ fn an_empty_voter_waits_for_one_that_is_loading() {
     });
 }
 
+/// A power cut has let only the first leader store the first epoch. Its follower looks wiped (C-229).
+#[test]
+fn an_interrupted_first_epoch_waits_for_the_third_voter() {
+    in_any_order(|run| {
+        run.set_volume(2, (1, &[]), None);
+        run.start_as(&[1, 2], true);
+        run.pass_ms(3 * TIMING.init_ms);
+
+        let empty = run.cluster.servers[&ServerId(1)].peer.as_ref().unwrap();
+        assert_eq!(empty.obstacle(), Some(Obstacle::AwaitsWitness(ServerId(3))));
+        run.start_as(&[3], true);
+        run.await_common_id();
+    });
+}
+
 /// C-243
 #[test]
 fn empty_voters_found_no_ensemble_without_a_voter_that_is_claimed_to_have_data() {
