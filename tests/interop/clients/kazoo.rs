@@ -149,6 +149,9 @@ fn pytest(folder: &Path, tests: &[String], servers: Servers) -> Result<Command> 
         "repeated_timeout",
     ]);
     command.arg(format!("--basetemp={}", folder.join("pytest").display())).args(tests);
+    if tests.iter().any(|test| test.contains("test_sasl.py")) {
+        command.args(["-p", "ordered_sasl"]);
+    }
     if servers == Servers::One {
         command.args(names("ensemble.txt").iter().map(|test| format!("--deselect={test}")));
     }
