@@ -81,10 +81,11 @@ fn start_with_tree(megabytes: usize) -> Result<Server> {
 fn connections_their_input_and_their_lists_fit() -> Result<()> {
     let count_max = raise_file_limit(12_000)?;
     let server = start(Kind::rookeeper(), &format!("rookeeper.memoryLimit=32m {LINES}"))?;
-    add_megabytes(&mut open(&server)?, 8)?;
+    add_megabytes(&mut open(&server)?, 6)?;
     let words = [("cons", connect(server.addr())?), ("stat", connect(server.addr())?)];
     let mut sessions: Vec<_> = iter::from_fn(|| open(&server).ok()).take(count_max).collect();
-    ensure!((4000..count_max).contains(&sessions.len()), "{} sessions", sessions.len());
+    // `stat` exceeds its limit from 5,600 connections on, and up to 500 are closed below.
+    ensure!((6100..count_max).contains(&sessions.len()), "{} sessions", sessions.len());
     server.wait_for_log("for the memory limit")?;
     server.check_peak(32).context("with idle connections")?;
     let partial = [&16_000_u32.to_be_bytes()[..], &[0; 15_000]].concat();
