@@ -89,8 +89,8 @@ impl<P: Clone> Peer<P> {
     ) {
         self.record_identity(from, report);
 
-        // A loader's report shows no data, so it lowers the least history. Before the hold has
-        // begun, that would let empty voters elect one of them.
+        // A voter that is loading reports no data, which lowers the history that a candidate needs.
+        // So the election must be on hold first, or the empty voters could elect one of them.
         if self.find_loader().is_some() {
             self.update_empty_voter(now_ms);
         } else {
