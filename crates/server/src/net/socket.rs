@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
+use bytes::BytesMut;
 use platform::socket::{enable_keepalive, receive, set_keepalive};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
@@ -31,12 +32,25 @@ pub(super) fn for_peer(socket: TcpStream) -> io::Result<TcpStream> {
 
 /// Reads without blocking. Returns 0 at the end of the stream.
 pub(super) fn try_read(socket: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
+    read_ready(socket, buffer.len(), || receive(socket, buffer))
+}
+
+/// Like [`try_read`], into the spare capacity of the buffer.
+pub(super) fn try_read_buf(socket: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
+    read_ready(socket, buffer.capacity() - buffer.len(), || socket.try_read_buf(buffer))
+}
+
+fn read_ready(
+    socket: &TcpStream,
+    room_bytes: usize,
+    read: impl FnOnce() -> io::Result<usize>,
+) -> io::Result<usize> {
     // A short read has drained the socket. Reporting `WouldBlock` to tokio clears the readiness,
     // which saves the system call that would find the socket empty.
     let mut short_read = None;
     let read = socket.try_io(Interest::READABLE, || {
-        let len = receive(socket, buffer)?;
-        if len == 0 || len == buffer.len() {
+        let len = read()?;
+        if len == 0 || len == room_bytes {
             return Ok(len);
         }
         short_read = Some(len);

@@ -67,7 +67,7 @@ impl Transport {
         let mut read = || {
             received.reserve(READ_BYTES);
             match self {
-                Transport::Plain(socket) => socket.try_read_buf(received),
+                Transport::Plain(socket) => socket::try_read_buf(socket, received),
                 Transport::Tls(stream) => stream.try_read_buf(received),
             }
         };
