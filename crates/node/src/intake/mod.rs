@@ -301,6 +301,9 @@ impl Intake {
 
         // A light input still waits for the earlier inputs of its own connection.
         if is_light && !self.lines.awaits_share(conn) {
+            if !is_read(&waiting.input) {
+                self.window.record_light_write();
+            }
             return Some(Ready { input: waiting.input, refusal: waiting.refusal, bulk_cost: 0 });
         }
 

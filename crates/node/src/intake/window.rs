@@ -7,6 +7,9 @@
 //!
 //! All reads that wait for one commit are answered together, under the write lock. So bulk reads
 //! also start at a limited rate, however large the window is.
+//!
+//! A request that fills the window alone occupies the core for long. The next one would keep the
+//! light writes that have waited for it from being answered, so it starts after a short pause.
 
 use crate::settings::WindowLimits;
 
@@ -31,6 +34,11 @@ const COST_PER_MS: u64 = 100;
 /// thin, and then needs seconds for each megabyte.
 const JUMP_WINDOWS_MAX: u64 = 5;
 
+/// The pause for light writes is one part in this many of the long request's latency, within this
+/// range.
+const PAUSE_DIVISOR: i64 = 8;
+const PAUSE_MS: (i64, i64) = (1, 4);
+
 #[derive(Debug)]
 pub(super) struct Window {
     min: u64,
@@ -42,6 +50,8 @@ pub(super) struct Window {
     /// smallest window in each millisecond.
     answered: u64,
     answered_ms: i64,
+    /// No bulk request starts before this time.
+    paused_until_ms: i64,
     timed: Option<TimedRequest>,
     /// The least latency of a write since the last probe, or since the start.
     round_trip_ms: Option<u64>,
@@ -70,6 +80,8 @@ struct TimedRequest {
     completed: u64,
     /// True if the window has been full since it started.
     was_full: bool,
+    /// True if a light write has started since.
+    has_delayed_write: bool,
 }
 
 impl Window {
@@ -82,6 +94,7 @@ impl Window {
             completed: 0,
             answered: 0,
             answered_ms: 0,
+            paused_until_ms: 0,
             timed: None,
             round_trip_ms: None,
             probe: Probe::Waiting(PROBE_INTERVAL_MS.0),
@@ -94,7 +107,7 @@ impl Window {
 
     /// True if a request of any cost may start.
     pub(super) fn has_room(&self, now_ms: i64) -> bool {
-        !self.is_full() && self.answered_at(now_ms) < self.min
+        !self.is_full() && self.answered_at(now_ms) < self.min && now_ms >= self.paused_until_ms
     }
 
     /// True if only the completion of a request in flight can make room.
@@ -127,9 +140,17 @@ impl Window {
             started: self.started,
             completed: self.completed,
             was_full: false,
+            has_delayed_write: false,
         });
         timed.was_full |= is_full;
         self.started += cost;
+    }
+
+    /// Records the start of a write that takes no room.
+    pub(super) fn record_light_write(&mut self) {
+        if let Some(timed) = &mut self.timed {
+            timed.has_delayed_write = true;
+        }
     }
 
     /// Records the cost of replies that the core writes, at once or after a commit.
@@ -145,7 +166,13 @@ impl Window {
             return;
         };
 
-        let latency_ms = (now_ms - timed.started_at_ms).max(1).unsigned_abs();
+        let elapsed_ms = now_ms - timed.started_at_ms;
+        if timed.has_delayed_write && timed.cost >= self.size {
+            let (min_ms, max_ms) = PAUSE_MS;
+            self.paused_until_ms = now_ms + (elapsed_ms / PAUSE_DIVISOR).clamp(min_ms, max_ms);
+        }
+
+        let latency_ms = elapsed_ms.max(1).unsigned_abs();
         if let Probe::Waiting(left_ms) = &mut self.probe
             && timed.was_full
         {
@@ -326,6 +353,21 @@ mod tests {
     #[test]
     fn long_requests_run_one_at_a_time() {
         assert_eq!(saturate(5000, |_| 1), (98, 51));
+    }
+
+    #[test]
+    fn only_a_long_request_that_has_delayed_a_light_write_is_followed_by_a_pause() {
+        for (cost, has_light_write, pause_ms) in [(5000, true, 3), (5000, false, 0), (100, true, 0)]
+        {
+            let mut window = Window::new(WindowLimits::DEFAULT);
+            window.record_started(cost, false, 0);
+            if has_light_write {
+                window.record_light_write();
+            }
+            window.update(0, 24);
+
+            assert_eq!((24..).find(|now_ms| window.has_room(*now_ms)), Some(24 + pause_ms));
+        }
     }
 
     #[test]

@@ -53,6 +53,12 @@ fn a_light_write_waits_for_one_large_write() {
     set(&mut harness, OTHER, 100, 16);
     assert_eq!(harness.server_core.waiting(), 9);
     assert_eq!(replies(&mut harness, 1), [1, 16]);
+
+    // The next large write starts only after those replies have been sent.
+    assert_eq!(harness.server_core.waiting(), 9);
+    assert_eq!(harness.server_core.poll_timeout(), Some(harness.now.mono_ms + 1));
+    harness.sleep(1);
+    harness.tick();
     assert_eq!(replies(&mut harness, 9), [9, 0]);
     assert_eq!(harness.server_core.load(), node::Load::default());
 }
