@@ -26,10 +26,6 @@ const NODE_DATA_CHANGED: i32 = 3;
 const PERSISTENT: i32 = 0;
 /// Delay between two pings of the prober.
 const PROBE_INTERVAL: Duration = Duration::from_millis(1);
-/// Delay between two polls of the watchers' sockets. If this process blocked in epoll, nearly every
-/// event would wake it, at the expense of the sending server. Real watchers on other machines do
-/// not cause that cost.
-const WATCHER_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// Parameters of a fan-out benchmark.
 #[derive(Debug, Clone)]
@@ -44,8 +40,8 @@ pub struct FanOut {
     pub persistent: bool,
 }
 
-/// Delivery times of one change, in microseconds from sending the write until this process read the
-/// event.
+/// Delivery times of one change, in microseconds from sending the write until the event arrived in
+/// this process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct DeliveryTimes {
     /// The first watcher.
@@ -190,11 +186,11 @@ fn change(
         latencies_us: Vec::with_capacity(watchers),
     };
     writer.begin_set(path, "after")?;
-    pool.run(&mut awaiting)?;
+    pool.await_events(&mut awaiting)?;
     writer.end_set()?;
 
-    // Recorded in arrival order, so already sorted.
-    let us = awaiting.latencies_us;
+    let mut us = awaiting.latencies_us;
+    us.sort_unstable();
     let at = |index: usize| us.get(index).copied().unwrap_or(0);
     Ok(DeliveryTimes { first_us: at(0), median_us: at(us.len() / 2), last_us: at(us.len() - 1) })
 }
@@ -286,10 +282,6 @@ impl SessionTask for AwaitEvents<'_> {
 
     fn is_done(&self) -> bool {
         self.latencies_us.len() == self.notified.len()
-    }
-
-    fn poll_delay(&self) -> Duration {
-        WATCHER_POLL_INTERVAL
     }
 }
 

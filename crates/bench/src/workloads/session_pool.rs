@@ -18,6 +18,10 @@ use crate::workloads::phase::poll;
 const OUTSTANDING: usize = 64;
 /// Interval between checks for sessions that need a ping.
 const PING_CHECK: Duration = Duration::from_millis(100);
+/// Delay between two polls for events. If this process blocked in epoll, nearly every event would
+/// wake it, at the expense of the sending server. Real watchers on other machines do not cause that
+/// cost.
+const ARRIVAL_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
 /// Work that all sessions of a pool perform together.
 pub(crate) trait SessionTask {
@@ -44,11 +48,6 @@ pub(crate) trait SessionTask {
 
     /// True when the task is complete.
     fn is_done(&self) -> bool;
-
-    /// Delay before the next poll of the sockets.
-    fn poll_delay(&self) -> Duration {
-        Duration::ZERO
-    }
 }
 
 /// A task that sends nothing and never completes.
@@ -223,9 +222,6 @@ impl SessionPool {
 
         let mut last_received = Instant::now();
         while !task.is_done() {
-            if !task.poll_delay().is_zero() {
-                std::thread::sleep(task.poll_delay());
-            }
             self.wait()?;
             if self.handle_events(task)? {
                 last_received = Instant::now();
@@ -234,6 +230,32 @@ impl SessionPool {
             }
         }
         Ok(())
+    }
+
+    /// Like [`SessionPool::run`], for a task in which each session only gets one event. Its time is
+    /// that at which its socket became readable. No socket is read until all are, because that
+    /// would take as much CPU time as the server needs to send the events.
+    pub(crate) fn await_events(&mut self, task: &mut impl SessionTask) -> Result<(), BenchError> {
+        let mut arrivals = vec![None; self.sessions.len()];
+        let mut awaited = self.len();
+        let mut last_arrival = Instant::now();
+
+        while awaited > 0 && last_arrival.elapsed() < PING_CHECK {
+            std::thread::sleep(ARRIVAL_POLL_INTERVAL);
+            poll(&mut self.poll, &mut self.events, PING_CHECK)?;
+
+            let now = Instant::now();
+            for event in self.events.iter().filter(|event| event.is_readable()) {
+                awaited -= usize::from(arrivals[event.token().0].replace(now).is_none());
+                last_arrival = now;
+            }
+        }
+
+        // The rest is read as usual: after a ping's reply, or if the server has paused.
+        for (index, arrival) in arrivals.into_iter().enumerate().filter(|(_, it)| it.is_some()) {
+            self.receive(index, arrival, task)?;
+        }
+        self.run(task)
     }
 
     fn connect(&mut self, target: &Target) -> Result<(), BenchError> {
@@ -256,7 +278,7 @@ impl SessionPool {
         let session = &mut self.sessions[index];
         let State::OpenProgress(since) = session.state else {
             // Established sessions are only pinged while the pool opens.
-            return self.receive(index, &mut IdleTask).map(drop);
+            return self.receive(index, None, &mut IdleTask).map(drop);
         };
 
         match session.step(target, index) {
@@ -305,7 +327,7 @@ impl SessionPool {
         let mut received = false;
         for event in &events {
             let index = event.token().0;
-            if self.receive(index, task)? {
+            if self.receive(index, None, task)? {
                 received = true;
                 self.send_requests(index, task)?;
             }
@@ -314,7 +336,13 @@ impl SessionPool {
         Ok(received)
     }
 
-    fn receive(&mut self, index: usize, task: &mut impl SessionTask) -> Result<bool, BenchError> {
+    /// `arrival` is the time of the input, if that has waited in the socket.
+    fn receive(
+        &mut self,
+        index: usize,
+        arrival: Option<Instant>,
+        task: &mut impl SessionTask,
+    ) -> Result<bool, BenchError> {
         let session = &mut self.sessions[index];
         if !matches!(session.state, State::Open(_)) {
             return Ok(false);
@@ -322,13 +350,17 @@ impl SessionPool {
         session.connection.receive()?;
         session.connection.flush()?;
 
-        let now = Instant::now();
+        let mut now = arrival.unwrap_or_else(Instant::now);
         let mut received = false;
         while let Some(message) = session.connection.next_message()? {
             match message {
                 Message::Reply(reply) => task.handle_reply(index, reply)?,
                 Message::Event(event) => task.handle_event(index, event, now)?,
-                Message::Pong => continue,
+                // The arrival may be that of this reply, and not of an event after it.
+                Message::Pong => {
+                    now = Instant::now();
+                    continue;
+                }
             }
             received = true;
         }
