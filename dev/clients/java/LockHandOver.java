@@ -11,11 +11,11 @@ import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.RetryOneTime;
 
 /**
- * Two Curator clients that hand an InterProcessMutex back and forth.
+ * Two Curator clients that hand an InterProcessMutex back and forth, or one that takes it alone.
  *
- * <p>The arguments are the two servers, the lock's path and the duration in milliseconds. The program prints "median"
- * and the median time in microseconds from the start of a release until the other client has the lock. The first half
- * of the hand-overs warms up this JVM, and does not count.
+ * <p>The arguments are the two servers, the lock's path, the duration in milliseconds, and "hand-over" or "alone". The
+ * program prints "median" and the median time in microseconds: from the start of a release until the other client has
+ * the lock, or for a lock and an unlock. The first half of the rounds warms up this JVM, and does not count.
  */
 public final class LockHandOver {
     /** How long a holder lets the other client set its watch. */
@@ -28,11 +28,18 @@ public final class LockHandOver {
     public static void main(String[] args) throws Exception {
         Contender holder = new Contender(args[0], args[2]);
         Contender waiter = new Contender(args[1], args[2]);
+        boolean isAlone = args[4].equals("alone");
         holder.acquire().get();
 
         long end = System.nanoTime() + Long.parseLong(args[3]) * 1_000_000;
         List<Long> times = new ArrayList<>();
         while (times.size() < HAND_OVERS_MIN || System.nanoTime() < end) {
+            if (isAlone) {
+                long releasedAt = holder.release().get();
+                times.add(holder.acquire().get() - releasedAt);
+                continue;
+            }
+
             times.add(handOver(holder, waiter));
             Contender next = waiter;
             waiter = holder;

@@ -26,9 +26,18 @@ pub enum Probe {
     SetAtFollower,
     Sync,
     BusySession,
-    LargeSets,
+    /// With the statistic of their latency.
+    LargeSets(Statistic),
     Pipeline,
+    NewSession,
+    Lock,
     LockHandOver,
+}
+
+#[derive(Clone, Copy)]
+pub enum Statistic {
+    Mean,
+    P99,
 }
 
 impl Probe {
@@ -38,8 +47,11 @@ impl Probe {
             Probe::SetAtFollower => "100 sets/s, mean",
             Probe::Sync => "100 `sync`/s, mean",
             Probe::BusySession => "one session, 3,000 requests/s, 90% gets, mean",
-            Probe::LargeSets => "20 sets/s of 100 kB begin, p99",
+            Probe::LargeSets(Statistic::Mean) => "20 sets/s of 100 kB go on, mean",
+            Probe::LargeSets(Statistic::P99) => "20 sets/s of 100 kB begin, p99",
             Probe::Pipeline => "a pipeline of 90 × (a set and 9 gets), median",
+            Probe::NewSession => "a new session and its first write, median",
+            Probe::Lock => "Curator's lock and unlock, median",
             Probe::LockHandOver => "hand-over of Curator's lock, median",
         }
     }
@@ -54,18 +66,20 @@ pub struct Case {
 }
 
 impl Case {
-    /// The latency that Zab's messages and one fsync take, if only the added delays count. `None`
-    /// for a mix, whose gets may or may not wait for a set.
+    /// The latency of one round trip and one fsync per write, if only the added delays count.
+    /// `None` for a mix, whose gets may or may not wait for a set.
     pub fn floor(&self) -> Option<Duration> {
-        let fsync = Duration::from_micros(FSYNC_US.into());
         let round_trip = self.place.round_trip;
+        let write = round_trip + Duration::from_micros(FSYNC_US.into());
         match self.probe {
-            Probe::SetAtLeader => Some(fsync + round_trip),
             Probe::Sync => Some(round_trip),
             Probe::BusySession => None,
-            Probe::SetAtFollower | Probe::LargeSets | Probe::Pipeline | Probe::LockHandOver => {
-                Some(fsync + 2 * round_trip)
-            }
+            Probe::NewSession | Probe::Lock => Some(2 * write),
+            Probe::SetAtLeader
+            | Probe::SetAtFollower
+            | Probe::LargeSets(_)
+            | Probe::Pipeline
+            | Probe::LockHandOver => Some(write),
         }
     }
 }
@@ -81,12 +95,16 @@ pub const CASES: &[Case] = &[
     case("regions/follower_us", REGIONS, Probe::SetAtFollower),
     case("regions/sync_us", REGIONS, Probe::Sync),
     case("regions/session_us", REGIONS, Probe::BusySession),
-    case("regions/large_us", REGIONS, Probe::LargeSets),
+    case("regions/large_us", REGIONS, Probe::LargeSets(Statistic::P99)),
+    case("regions/large_mean_us", REGIONS, Probe::LargeSets(Statistic::Mean)),
     case("regions/pipeline_us", REGIONS, Probe::Pipeline),
+    case("regions/new_session_us", REGIONS, Probe::NewSession),
+    case("regions/lock_and_unlock_us", REGIONS, Probe::Lock),
     case("regions/lock_us", REGIONS, Probe::LockHandOver),
     case("zones/leader_us", ZONES, Probe::SetAtLeader),
     case("zones/follower_us", ZONES, Probe::SetAtFollower),
     case("zones/session_us", ZONES, Probe::BusySession),
+    case("zones/new_session_us", ZONES, Probe::NewSession),
     case("zones/lock_us", ZONES, Probe::LockHandOver),
     case("disk/leader_us", ONE_ZONE, Probe::SetAtLeader),
     case("disk/session_us", ONE_ZONE, Probe::BusySession),

@@ -295,8 +295,9 @@ fn reject_zeros(row: &Row, figures: Measurements) -> Result<Measurements> {
     let has_no_load = matches!(row.work, Work::Isolation(HeavyClient::Idle));
 
     for metric in row.metrics {
-        let may_be_zero =
-            metric.unit == Unit::Count || (has_no_load && metric.unit == Unit::PerSecond);
+        let may_be_zero = metric.unit == Unit::Count
+            || matches!(row.work, Work::StaleReads(_))
+            || (has_no_load && metric.unit == Unit::PerSecond);
         let value = *figures.get(metric.key).with_context(|| format!("no {}", metric.name))?;
         ensure!(may_be_zero || value > 0.0, "measured {value} for {}", metric.name);
     }

@@ -57,8 +57,16 @@ pub const TABLE: &[Entry] = &[
 pub const CLOUD: &str = "CL";
 
 /// The rows of the isolation table.
-pub const ISOLATION: &[&str] =
-    &["IS-alone", "IS-gets", "IS-sets", "IS-count", "IS-list", "IS-multi", "IS-large"];
+pub const ISOLATION: &[&str] = &[
+    "IS-alone",
+    "IS-gets",
+    "IS-sets",
+    "IS-count",
+    "IS-list",
+    "IS-large-gets",
+    "IS-multi",
+    "IS-large",
+];
 
 /// Returns the number of rounds that `--published` measures of a row, given its results so far.
 pub fn rounds(row: &'static Row, store: &RecordStore) -> u32 {

@@ -1,5 +1,7 @@
 //! Declarative definitions of benchmark rows.
 
+use std::time::Duration;
+
 use crate::grid::Cell;
 use crate::subject::Subject;
 
@@ -162,6 +164,8 @@ pub enum Work {
     Subtrees(Shape),
     /// Measures the latencies of [`crate::cloud_cases`].
     Cloud,
+    /// Measures how often a read misses a write at another member, with this round trip added.
+    StaleReads(Duration),
     /// Measures a cell of the grid.
     Grid(Cell),
     /// Measures a light client's latency beside a heavy client.
@@ -192,6 +196,8 @@ pub enum HeavyClient {
     CreateAndList(u32),
     /// Multis of this many sets.
     Multis(u32),
+    /// Gets of this many bytes.
+    LargeGets(u32),
     /// Sets of this many bytes.
     LargeSets(u32),
 }

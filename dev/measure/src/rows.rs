@@ -1,6 +1,9 @@
 //! The benchmark rows.
 
-use crate::row::HeavyClient::{CreateAndList, LargeSets, Multis};
+use std::time::Duration;
+
+use crate::cloud_cases::ZONES;
+use crate::row::HeavyClient::{CreateAndList, LargeGets, LargeSets, Multis};
 use crate::row::Unit::{
     Bytes, Count, FewMicroseconds, Microseconds, Multiple, PerSecond, Seconds, Share,
 };
@@ -8,13 +11,29 @@ use crate::row::{HeavyClient, Metric, Row, Setup, Shape, Traffic, Unit, Work};
 use crate::setups::{
     CLICKHOUSE, CLOUD, CONSOLE, DEEP, FAILOVER, FAN_OUT, IDLE, ISOLATION, KAFKA, LISTED, MASTERS,
     MILLION, OBSERVERS, RECONNECT, RECONNECT_TLS, SCANNED, SLOW_DISK, SMALLEST_HEAP, SPARSE,
-    START_LARGE, START_SNAPSHOT, SUBTREES, TEN_KILOBYTES, THOUSAND, THREE, TLS, TWENTY_MILLION,
-    VOTERS_3, VOTERS_5, VOTERS_7,
+    STALE_READS, START_LARGE, START_SNAPSHOT, SUBTREES, TEN_KILOBYTES, THOUSAND, THREE, TLS,
+    TWENTY_MILLION, VOTERS_3, VOTERS_5, VOTERS_7,
 };
 use crate::{cloud_cases, grid};
 
 const fn traffic(mix: &'static str, connections: u32, outstanding: u32) -> Traffic {
     Traffic { mix, connections, outstanding, multi_size: 1000 }
+}
+
+const MISSED: &[Metric] = &[
+    metric("worst", "missed by the worst pair", Share),
+    metric("leader_follower", "missed at a follower after the leader", Share),
+    metric("follower_leader", "missed at the leader after a follower", Share),
+    metric("follower_follower", "missed at a follower after the other", Share),
+];
+
+const fn stale_reads(
+    id: &'static str,
+    title: &'static str,
+    setup: &'static Setup,
+    round_trip: Duration,
+) -> Row {
+    row(id, title, setup, Work::StaleReads(round_trip), MISSED)
 }
 
 const fn metric(key: &'static str, name: &'static str, unit: Unit) -> Metric {
@@ -225,6 +244,9 @@ static ROWS: &[Row] = &[
     deep("D-50", "50% get 10×1000, ensemble", "get=50,set=50"),
     deep("D-create", "create 10×1000, ensemble", "create=100"),
     row("CL", "cloud disks, zones and regions", &CLOUD, Work::Cloud, &cloud_cases::METRICS),
+    stale_reads("SR-zones", "reads after a write, zones", &STALE_READS, ZONES.round_trip),
+    stale_reads("SR-zone", "reads after a write, one zone", &STALE_READS, Duration::ZERO),
+    stale_reads("SR", "reads after a write, no delays", &THREE, Duration::ZERO),
     row(
         "E2",
         "idle ensemble",
@@ -261,6 +283,7 @@ static ROWS: &[Row] = &[
     isolation("IS-sets", "set 4×1000", HeavyClient::Load(traffic(SET, 4, 1000))),
     isolation("IS-count", "`getAllChildrenNumber` of 1M", HeavyClient::Count),
     isolation("IS-list", "create and list, 50k children, 4×40", CreateAndList(50_000)),
+    isolation("IS-large-gets", "get of 900 KB", LargeGets(900_000)),
     isolation("IS-multi", "multi of 10k sets", Multis(10_000)),
     isolation("IS-large", "set of 900 KB", LargeSets(900_000)),
     row("N1-20M", "20M production-like znodes", &TWENTY_MILLION, Work::Memory, &[MEMORY]),

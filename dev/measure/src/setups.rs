@@ -131,6 +131,8 @@ pub static CLOUD: Setup = Setup {
     has_light_rows: true,
     ..THREE
 };
+pub static STALE_READS: Setup =
+    Setup { name: "three servers, 2 ms added to each fsync", section: Section::Main, ..CLOUD };
 pub static ISOLATION: Setup = Setup {
     name: "three servers, 1M znodes of 100 B, a light and a heavy client",
     tree: flat(1_000_000, 100),

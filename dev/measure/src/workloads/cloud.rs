@@ -13,7 +13,7 @@ use super::isolation::{SESSION_TIMEOUT_MS, percentile_us, request, send_all, set
 use super::report::number;
 use super::tool::Tool;
 use super::{Fixture, Scale};
-use crate::cloud_cases::{CASES, Case, Probe};
+use crate::cloud_cases::{CASES, Case, Probe, Statistic};
 use crate::gray::NO_DNS;
 use crate::record::Measurements;
 use crate::row::TreeSpec;
@@ -26,6 +26,9 @@ pub(super) const IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// How often the pipeline is sent.
 const PIPELINES: usize = 11;
+
+/// The pause between two new sessions.
+const SESSION_PAUSE: Duration = Duration::from_millis(10);
 
 /// A running ensemble with its trees.
 struct Cloud<'a> {
@@ -76,12 +79,18 @@ impl<'a> Cloud<'a> {
             Probe::SetAtFollower => self.open_loop(1, small, "set=100", 100, "mean"),
             Probe::Sync => self.open_loop(1, small, "sync=100", 100, "mean"),
             Probe::BusySession => self.open_loop(1, small, "get=90,set=10", 3000, "mean"),
-            Probe::LargeSets => {
+            Probe::LargeSets(statistic) => {
+                let statistic = match statistic {
+                    Statistic::Mean => "mean",
+                    Statistic::P99 => "p99",
+                };
                 thread::sleep(IDLE_TIME / self.scale.divisor);
-                self.open_loop(1, &self.large_tree, "set=100", 20, "p99")
+                self.open_loop(1, &self.large_tree, "set=100", 20, statistic)
             }
             Probe::Pipeline => self.pipeline(),
-            Probe::LockHandOver => self.lock_hand_over(),
+            Probe::NewSession => self.new_session(),
+            Probe::Lock => self.curator_lock("alone"),
+            Probe::LockHandOver => self.curator_lock("hand-over"),
         }
     }
 
@@ -128,7 +137,24 @@ impl<'a> Cloud<'a> {
         Ok(percentile_us(&mut times, 50))
     }
 
-    fn lock_hand_over(&self) -> Result<f64> {
+    /// Returns the median time from connecting to the reply to the new session's first write.
+    fn new_session(&self) -> Result<f64> {
+        let end = Instant::now() + self.scale.measured;
+        let mut times = Vec::new();
+        while times.is_empty() || Instant::now() < end {
+            let started = Instant::now();
+            let mut session = Session::open(self.members[1], SESSION_TIMEOUT_MS)?;
+            session.create("/first-", &[0; 100], CreateMode::EphemeralSequential)?;
+            times.push(started.elapsed());
+
+            session.close()?;
+            thread::sleep(SESSION_PAUSE);
+        }
+        Ok(percentile_us(&mut times, 50))
+    }
+
+    /// Returns the median of `LockHandOver` in this mode.
+    fn curator_lock(&self, mode: &str) -> Result<f64> {
         let mut session = Session::open(self.members[1], SESSION_TIMEOUT_MS)?;
         let path = session.create("/lock-", b"", CreateMode::PersistentSequential)?;
         session.close()?;
@@ -137,7 +163,7 @@ impl<'a> Cloud<'a> {
         let mut clients = java(&classes, "LockHandOver");
         clients.env("JAVA_TOOL_OPTIONS", format!("-Dzookeeper.log.level=OFF {NO_DNS}"));
         clients.args(self.members[1..].iter().map(SocketAddr::to_string));
-        clients.args([path, self.scale.measured.as_millis().to_string()]);
+        clients.args([path, self.scale.measured.as_millis().to_string()]).arg(mode);
 
         let line = ChildProcess::start(&mut clients)?.wait_for_line("median ")?;
         let median = line.strip_prefix("median ").and_then(|it| it.trim().parse().ok());

@@ -148,6 +148,7 @@ impl<'a> Fixture<'a> {
             Work::Start(count) => self.start(*count),
             Work::StartPerZnode { small, large } => self.start_per_znode(*small, *large),
             Work::Grid(cell) => self.grid_cell(cell),
+            Work::StaleReads(round_trip) => self.stale_reads(*round_trip),
             Work::Cloud => self.cloud_latencies(),
             Work::ConsoleDirectory => {
                 let path = self.path().context("the setup has no tree")?;

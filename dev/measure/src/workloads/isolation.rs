@@ -93,6 +93,10 @@ impl Fixture<'_> {
                 let sets = names.iter().map(|name| set(format!("{own}/{name}"), b"0123456789"));
                 repeat(PIPELINED, vec![request(&WriteRequest::Multi(sets.collect()))])
             }
+            HeavyClient::LargeGets(bytes) => {
+                session.set_data(&own, &vec![b'x'; self.scale.count(bytes) as usize])?;
+                repeat(PIPELINED, vec![(OpCode::GetData, watch_body(&own, false))])
+            }
             HeavyClient::LargeSets(bytes) => repeat(
                 PIPELINED,
                 vec![request(&set(own, &vec![b'x'; self.scale.count(bytes) as usize]))],

@@ -24,6 +24,7 @@ mod reconnect;
 mod replication;
 mod restarts;
 mod sessions;
+mod stale_reads;
 mod subtrees;
 
 use std::path::Path;

@@ -53,6 +53,7 @@ impl WarmUp {
             | Work::Application { .. }
             | Work::CreateAndList(_)
             | Work::FanOut(_)
+            | Work::StaleReads(_)
             | Work::Isolation(_) => WarmUp::Repeat,
             Work::IdleCpu
             | Work::LeaderCost(..)
