@@ -163,6 +163,15 @@ mutants! {
     ClientsOutliveSnapshot "clients stay connected while a snapshot replaces the tree"
     SyncBlocksMatch "a write that the new history contains is missed if a `sync` precedes it"
 
+    // Commit at the follower.
+    NoticeWithoutQuorum "a follower gets a notice although it is no quorum with the leader"
+    NoticedTailTruncated "the leader truncates what a returning follower may have committed on a notice"
+    NoticeOvertakesSync "a follower commits on a notice while a `sync` is unanswered"
+    NoticeReachesObservers "an observer master commits on a notice"
+    NoticeBeforeFsync "a notice covers proposals that the leader has not made durable"
+    NoticeAloneCommits "a follower commits on a notice before its own fsync"
+    KeptLogCountsEarly "a returning follower commits what a notice has covered before its own fsync"
+
     // Reconfiguration.
     CommitIgnoresNewQuorum "a change commits without a quorum of the new configuration"
     CommitIgnoresOldQuorum "a change commits without a quorum of the old configuration"

@@ -59,8 +59,8 @@ pub use multi::{MultiHeader, MultiResult, read_results};
 pub use op::OpCode;
 pub use password::{PasswordCheck, PasswordRequest, Passwords, session_password};
 pub use quorum::{
-    EXTENSIONS, FAST_FAILOVER, LEARNER_DATA, LearnerData, LearnerInfo, PacketKind, Packets,
-    QuorumPacket, SessionTouch,
+    EXTENSIONS, FAST_FAILOVER, LEARNER_DATA, LearnerData, LearnerInfo, NOTICES, PacketKind,
+    Packets, QuorumPacket, SessionTouch,
 };
 pub use quorum_auth::{QuorumAuthPacket, QuorumAuthStatus};
 pub use request::{

@@ -154,6 +154,9 @@ kinds! {
     /// Extension, either direction: a [`SecretRecord`](crate::SecretRecord), as text. Without data,
     /// the leader asks for the learner's.
     Secret = 1012;
+    /// Extension, leader to follower: the leader's log is durable up to the zxid, and the two are a
+    /// quorum. The types 1013 and 1014 belong to admission.
+    Logged = 1015;
 }
 
 /// Appended to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO if the sender supports the
@@ -161,9 +164,12 @@ kinds! {
 /// (C-046).
 pub const EXTENSIONS: &[u8] = b"RKPR\0\0\0\x01";
 
-/// Ends FOLLOWERINFO and OBSERVERINFO if the learner takes part in fast failover. It follows any
+/// Is in FOLLOWERINFO and OBSERVERINFO if the learner takes part in fast failover. It follows any
 /// [`LearnerData`], so that servers with version 1 still find that.
 pub const FAST_FAILOVER: &[u8] = b"FAIL\0\0\0\x03";
+
+/// Ends FOLLOWERINFO if the learner takes [`PacketKind::Logged`].
+pub const NOTICES: &[u8] = b"LOGD\0\0\0\x01";
 
 /// Follows [`EXTENSIONS`] on servers that have a lease per session. It is skipped.
 const FAST_FAILOVER_V1: &[u8] = b"FAIL\0\0\0\x01";
@@ -203,6 +209,14 @@ impl QuorumPacket<'_> {
     #[must_use]
     pub fn announces_fast_failover(&self) -> bool {
         self.split_learner_data().is_ok_and(|(_, rest)| rest.starts_with(FAST_FAILOVER))
+    }
+
+    /// True if this is the first packet of a learner that takes [`PacketKind::Logged`].
+    #[must_use]
+    pub fn announces_notices(&self) -> bool {
+        self.split_learner_data().is_ok_and(|(_, rest)| {
+            rest.strip_prefix(FAST_FAILOVER).unwrap_or(rest).starts_with(NOTICES)
+        })
     }
 
     /// The capabilities in LEADERINFO: 64 bits after [`EXTENSIONS`], unless there are none.

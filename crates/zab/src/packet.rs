@@ -49,6 +49,8 @@ pub struct LearnerInfo {
     pub config_version: Zxid,
     /// True if the learner takes part in fast failover, and understands its packets.
     pub supports_failover: bool,
+    /// True if the learner commits on [`Packet::Logged`].
+    pub takes_notices: bool,
     /// `None` if the learner knows no ensemble ids.
     pub identity: Option<Arc<IdentityReport>>,
     /// Set by the learner's caller, if it has a tree that the leader may be able to compare.
@@ -172,6 +174,9 @@ pub enum Packet<P> {
     /// COMMIT, leader to learner. Transactions up to this zxid are committed. During
     /// synchronization, they are applied only after UPTODATE.
     Commit(Zxid),
+    /// Leader to follower, an extension: the *notice*. The leader's log is durable up to this zxid,
+    /// and the two are a quorum. So what the follower has made durable up to there is committed.
+    Logged(Zxid),
     /// INFORM, leader to observer. A committed transaction.
     Inform(Zxid, P),
     /// COMMITANDACTIVATE, leader to follower. Commits a change of the configuration, and names the

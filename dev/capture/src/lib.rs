@@ -342,6 +342,7 @@ fn fmt_packet(packet: &Packet<node::Entry>, f: &mut fmt::Formatter<'_>) -> fmt::
         Packet::Inform(zxid, entry) => write!(f, "INFORM {zxid} {}", TxnSummary(entry)),
         Packet::Ack(zxid) => write!(f, "ACK {zxid}"),
         Packet::Commit(zxid) => write!(f, "COMMIT {zxid}"),
+        Packet::Logged(zxid) => write!(f, "LOGGED {zxid}"),
         Packet::CommitAndActivate(zxid, leader) => {
             write!(f, "COMMITANDACTIVATE {zxid} leader={}", leader.0)
         }

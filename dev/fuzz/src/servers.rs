@@ -128,6 +128,7 @@ pub fn quorums() -> Vec<Vec<u8>> {
             Packet::NewLeader(Epoch(1), None),
             Packet::UpToDate,
             proposal(),
+            Packet::Logged(first),
             Packet::Commit(first),
             Packet::Ping(1),
         ];

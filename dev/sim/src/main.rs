@@ -40,6 +40,9 @@ struct Arguments {
     /// Give one voter at a time an empty disk, under crashes and partitions
     #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
     wipes: bool,
+    /// Strike while a follower is ahead of its leader's commit point
+    #[arg(long, group = "plan", conflicts_with_all = ["voters", "clients"])]
+    notices: bool,
     /// Run clients that authenticate with SASL, or fail to, on servers that may enforce it
     #[arg(long, group = "plan")]
     sasl: bool,
@@ -107,6 +110,7 @@ fn main() -> ExitCode {
     let make_plan = |seed| match arguments.recipe {
         None if arguments.restore => Plan::for_restore(seed),
         None if arguments.wipes => Plan::for_wipes(seed),
+        None if arguments.notices => Plan::for_notices(seed),
         None if arguments.sasl => Plan::for_sasl(seed),
         None if arguments.reconfig => Plan::for_reconfig(seed),
         None if arguments.grow => Plan::for_growth(seed),

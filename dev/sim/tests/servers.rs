@@ -57,6 +57,11 @@ fn no_wiped_disk_loses_an_acknowledged_write() {
 }
 
 #[test]
+fn a_follower_that_is_ahead_of_its_leader_breaks_no_guarantee() {
+    run_seeds(Plan::for_notices, " --notices", seeds(share(3, 8)));
+}
+
+#[test]
 fn an_ensemble_passes_all_checks_while_it_reconfigures() {
     let count = share(5, 8);
     let Summary { reconfigs, .. } = run_seeds(Plan::for_reconfig, " --reconfig", seeds(count));

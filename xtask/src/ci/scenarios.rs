@@ -71,6 +71,8 @@ const SCENARIOS: &[(&str, Location, &str)] = &[
     ("UnreadLeaderSuspected", Script, "followers_that_do_not_read_their_leader"),
     ("OutageBlamedOnLeader", Script, "links_that_resume_at_their_next_retransmission"),
     ("LagClosesConnections", Script, "a_lagging_follower_keeps_its_clients"),
+    ("NoticeReachesObservers", Script, "an_observer_master_waits_for_the_commit"),
+    ("KeptLogCountsEarly", Unit, "a_log_that_returns_counts_only_once_it_is_durable"),
     ("LossOverlooked", Unit, "a_disconnected_session_is_lost_at_its_deadline"),
 ];
 

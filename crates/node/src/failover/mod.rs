@@ -67,6 +67,7 @@ enum State {
 struct Lease {
     /// When the last granted renewal was sent, or else when the lease began.
     granted_ms: i64,
+    has_grant: bool,
     renew_at_ms: i64,
     /// When each renewal in flight was sent. Only a lagging member has more than one.
     in_flight: VecDeque<i64>,
@@ -195,6 +196,21 @@ impl Failover {
         lease.renew_at_ms <= now_ms && may_send
     }
 
+    /// Lets a member without connections begin its lease anew, in place of the renewal that is due.
+    /// That is safe, because each later connection renews the lease with its handshake. Returns
+    /// false if the leader has to get this renewal.
+    pub(crate) fn skip_renewal(&mut self, now_ms: i64) -> bool {
+        let State::Leased(lease) = &mut self.state else { return false };
+
+        // The first renewal reports a stale leader, and each one confirms the releases before it.
+        let may_skip = lease.has_grant && lease.in_flight.is_empty() && self.releases.is_empty();
+        if may_skip {
+            lease.granted_ms = now_ms;
+            lease.renew_at_ms = now_ms + self.terms.renewal_ms();
+        }
+        may_skip
+    }
+
     /// True if the next renewal may claim connections.
     pub(crate) fn may_claim(&self) -> bool {
         self.lease().is_some_and(|lease| lease.in_flight.is_empty())
@@ -225,6 +241,7 @@ impl Failover {
         // The lease counts from when the renewal was sent. Counted from now, a delayed grant could
         // make it outlast the leader's protection.
         lease.granted_ms = lease.in_flight.pop_front()?;
+        lease.has_grant = true;
         if lease.in_flight.is_empty() {
             lease.lag.record_caught_up();
         }
@@ -290,7 +307,10 @@ impl Failover {
 
     pub(crate) fn poll_timeout(&self) -> Option<i64> {
         match self.lease() {
-            Some(lease) if lease.in_flight.is_empty() => Some(lease.renew_at_ms),
+            // Any input sends a renewal that is due, so the next heartbeat saves a wake-up.
+            Some(lease) if lease.in_flight.is_empty() => {
+                Some(lease.renew_at_ms + self.terms.heartbeat_wait_ms())
+            }
             Some(_) | None => (!self.is_off()).then_some(self.scan_at_ms),
         }
     }

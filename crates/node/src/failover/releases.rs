@@ -30,6 +30,10 @@ pub(crate) struct Releases {
 }
 
 impl Releases {
+    pub(super) fn is_empty(&self) -> bool {
+        self.unconfirmed.is_empty() && self.deferred.is_empty()
+    }
+
     /// Records that a session's connection has closed. Returns the release, unless it is deferred.
     pub(crate) fn add(
         &mut self,

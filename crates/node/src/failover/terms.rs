@@ -9,6 +9,9 @@ use crate::settings::SessionLimits;
 /// The shortest interval between renewals, in milliseconds.
 const RENEWAL_MS_MIN: i64 = 20;
 
+/// The longest wait of a routine renewal for the leader's heartbeat, in milliseconds.
+const HEARTBEAT_WAIT_MS_MAX: i64 = 100;
+
 /// The durations of a lease. Fast failover is off while those of the voters differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct LeaseTerms {
@@ -55,6 +58,12 @@ impl LeaseTerms {
 
     pub(crate) fn renewal_ms(self) -> i64 {
         (self.tick_ms / 4).max(RENEWAL_MS_MIN)
+    }
+
+    /// For how long a routine renewal may wait for the leader's heartbeat. The wait is lost to the
+    /// lease, so a short lease allows little.
+    pub(crate) fn heartbeat_wait_ms(self) -> i64 {
+        (self.renewal_ms() / 5).min(HEARTBEAT_WAIT_MS_MAX)
     }
 }
 

@@ -129,6 +129,14 @@ impl LeaderState {
         self.replies.push_back(PendingReply { to, reply, ping_seq: None });
     }
 
+    /// Queues a reply that no client waits for. It needs no ping of its own, because the heartbeat
+    /// with this number follows soon.
+    pub(crate) fn queue_routine_reply(&mut self, to: Holder, reply: LeaseReply, beat: PingSeq) {
+        // The replies without a ping must stay at the end, where the next round finds them.
+        let ping_seq = (!self.needs_ping()).then_some(beat);
+        self.replies.push_back(PendingReply { to, reply, ping_seq });
+    }
+
     /// Queues the replies to the moves that are complete, given the last `applied` transaction.
     pub(crate) fn complete_moves(&mut self, applied: Zxid) {
         if self.moves.is_empty() {
@@ -299,6 +307,25 @@ mod tests {
         assert!(state.pop_confirmed_reply().is_none());
         state.record_confirmed(2);
         assert!(state.pop_confirmed_reply().is_some());
+    }
+
+    #[test]
+    fn a_routine_reply_waits_for_the_heartbeat_and_delays_no_other() {
+        let mut state = LeaderState::new(Zxid::ZERO, None, Now { mono_ms: 0, wall_ms: 0 });
+        let to = Holder { lease: wire::LeaseId::NONE, link: None };
+        let granted = || LeaseReply::Granted { accepted: Vec::new() };
+        state.record_confirmed(1);
+
+        state.queue_routine_reply(to, granted(), 2);
+        assert!(!state.needs_ping() && state.pop_confirmed_reply().is_none());
+
+        state.queue_reply(to, granted());
+        state.queue_routine_reply(to, granted(), 2);
+        assert!(state.needs_ping());
+
+        state.record_ping(2);
+        state.record_confirmed(2);
+        assert_eq!(core::iter::from_fn(|| state.pop_confirmed_reply()).count(), 3);
     }
 
     /// A leader that is late on every tick is overloaded, and must still expire sessions.

@@ -12,8 +12,8 @@ use base::{Capabilities, Epoch, ServerId, SessionId, Zxid};
 use bytes::Bytes;
 use wire::{
     DecodeError, EXTENSIONS, ElectionNotification, FAST_FAILOVER, LEARNER_DATA, LearnerData,
-    LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, LogEntry, PacketKind, QuorumPacket,
-    Reader, Record, SecretRecord, SessionTouch, Txn,
+    LearnerInfo, LeaseId, LeaseReply, LeaseRequest, Limits, LogEntry, NOTICES, PacketKind,
+    QuorumPacket, Reader, Record, SecretRecord, SessionTouch, Txn,
 };
 use zab::{
     IdentityReport, Membership, Notification, Packet, QuorumConfig, State, TreeCheck, TreeDigest,
@@ -172,6 +172,7 @@ impl PeerMessage {
             | PacketKind::Failover
             | PacketKind::TakeOver
             | PacketKind::Commit
+            | PacketKind::Logged
             | PacketKind::DigestQuery
             | PacketKind::Resync
             | PacketKind::Sync
@@ -208,6 +209,7 @@ impl PeerMessage {
                 PeerMessage::Zab(Packet::Proposal(zxid, Bytes::copy_from_slice(data)))
             }
             PacketKind::Commit => PeerMessage::Zab(Packet::Commit(zxid)),
+            PacketKind::Logged => PeerMessage::Zab(Packet::Logged(zxid)),
             PacketKind::CommitAndActivate => {
                 PeerMessage::Zab(Packet::CommitAndActivate(zxid, split_successor(packet)?.0))
             }
@@ -267,6 +269,7 @@ fn read_learner_info(packet: &QuorumPacket<'_>) -> Result<zab::LearnerInfo, Deco
         is_observer: packet.kind == PacketKind::ObserverInfo as i32,
         config_version: Zxid(info.config_version),
         supports_failover: packet.announces_fast_failover(),
+        takes_notices: packet.announces_notices(),
         identity: data.as_ref().and_then(|data| parse_identity(data.identity?)),
         tree: tree.map(|data| TreeDigest { zxid: data.zxid, digest: data.digest.cast_unsigned() }),
         check: TreeCheck::Unknown,
@@ -417,6 +420,7 @@ fn write_packet(packet: &Packet<Entry>, me: ServerId, out: &mut Vec<u8>) {
         Packet::Snap(zxid) => write(out, PacketKind::Snap, *zxid, None),
         Packet::Proposal(zxid, entry) => PeerMessage::write_proposal(*zxid, entry, out),
         Packet::Commit(zxid) => write(out, PacketKind::Commit, *zxid, None),
+        Packet::Logged(zxid) => write(out, PacketKind::Logged, *zxid, None),
         Packet::Inform(zxid, entry) => write(out, PacketKind::Inform, *zxid, Some(entry)),
         Packet::CommitAndActivate(zxid, successor) => {
             write(out, PacketKind::CommitAndActivate, *zxid, Some(&successor.0.to_be_bytes()));
@@ -457,6 +461,9 @@ fn write_learner_info(info: &zab::LearnerInfo, me: ServerId, out: &mut Vec<u8>) 
     }
     if info.supports_failover {
         data.extend_from_slice(FAST_FAILOVER);
+    }
+    if info.takes_notices {
+        data.extend_from_slice(NOTICES);
     }
 
     let kind = if info.is_observer { PacketKind::ObserverInfo } else { PacketKind::FollowerInfo };
@@ -532,11 +539,16 @@ mod tests {
                 is_observer: true,
                 config_version: Zxid(5),
                 supports_failover: true,
+                takes_notices: true,
                 identity: parse_identity(IDENTITY),
                 tree: Some(TreeDigest { zxid: Zxid(7), digest: u64::MAX }),
                 check: TreeCheck::Unknown,
             })),
             PeerMessage::Zab(Packet::LearnerInfo(zab::LearnerInfo::follower(Epoch(4)))),
+            PeerMessage::Zab(Packet::LearnerInfo(zab::LearnerInfo {
+                takes_notices: true,
+                ..zab::LearnerInfo::follower(Epoch(4))
+            })),
             PeerMessage::Zab(Packet::Identity(parse_identity(IDENTITY).unwrap())),
             PeerMessage::Zab(Packet::AckEpoch { current: Some(Epoch(3)), last: Zxid(3 << 32 | 9) }),
             PeerMessage::Zab(Packet::AckEpoch { current: None, last: Zxid::ZERO }),
@@ -577,6 +589,7 @@ mod tests {
             PeerMessage::Zab(Packet::Snap(zxid)),
             PeerMessage::Zab(Packet::Proposal(zxid, entry.clone())),
             PeerMessage::Zab(Packet::Commit(zxid)),
+            PeerMessage::Zab(Packet::Logged(zxid)),
             PeerMessage::Zab(Packet::Inform(zxid, entry.clone())),
             PeerMessage::Zab(Packet::CommitAndActivate(zxid, ME)),
             PeerMessage::Zab(Packet::InformAndActivate(zxid, ME, entry)),

@@ -68,7 +68,15 @@ impl ServerCore {
 
         // The grant waits for a quorum's answer to a ping. A deposed leader could otherwise
         // promise to keep sessions that its successor expires.
-        leader.queue_reply(from, LeaseReply::Granted { accepted });
+        let granted = LeaseReply::Granted { accepted };
+        let is_routine = resumed.is_empty() && adopted.is_empty();
+        let deadline_ms = now_ms + self.failover.terms().heartbeat_wait_ms();
+        let member = self.replication.member().filter(|_| is_routine);
+
+        match member.and_then(|member| member.peer.heartbeat_due_by(deadline_ms)) {
+            Some(heartbeat) => leader.queue_routine_reply(from, granted, heartbeat),
+            None => leader.queue_reply(from, granted),
+        }
     }
 
     /// Handles a member's report that it has closed the session's connection.

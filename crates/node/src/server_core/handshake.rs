@@ -9,7 +9,9 @@ use wire::{ConnectResponse, LeaseRequest, OpCode, PasswordCheck, SessionTouch};
 use super::{Context, ServerCore};
 use crate::client::{Connection, Handshake, LeaseState, PendingRequest, RequestMeta};
 use crate::primary::Caller;
-use crate::replication::{ForwardedRequest, LocalSessions, PeerMessage, Role, SyncWaiter};
+use crate::replication::{
+    ForwardedRequest, LocalSessions, PeerMessage, Revalidation, Role, SyncWaiter,
+};
 
 impl ServerCore {
     pub(super) fn handle_handshake(
@@ -35,12 +37,15 @@ impl ServerCore {
         }
 
         // A client that has seen a newer zxid must try another server, or it would read older data.
-        if !self.check_zxid(cx, conn, handshake.session, handshake.last_zxid_seen) {
+        // But a leader's handshake of a global session can wait for a commit that is on its way.
+        let starts_local = is_new && self.local_session_mode() != LocalSessions::Disabled;
+        let seen = handshake.last_zxid_seen;
+        let may_wait = !starts_local && self.may_be_applied_by_follower(seen);
+        if !may_wait && !self.check_zxid(cx, conn, handshake.session, seen) {
             self.close_connection(cx, conn);
             return;
         }
 
-        let starts_local = is_new && self.local_session_mode() != LocalSessions::Disabled;
         if self.role.is_read_only() || starts_local {
             self.connect_locally(cx, conn, handshake, timeout_ms);
         } else if is_new {
@@ -68,6 +73,12 @@ impl ServerCore {
         let is_cut_off =
             self.failover.is_unanswered(now_ms) && self.failover.has_ended(timeout_ms, now_ms);
         is_serving && !is_cut_off
+    }
+
+    /// True if this server leads, and its notices may have covered the zxid.
+    fn may_be_applied_by_follower(&self, zxid: Zxid) -> bool {
+        let member = self.replication.member().filter(|_| self.role.preparer().is_some());
+        member.is_some_and(|member| zxid <= member.peer.history().persisted())
     }
 
     /// Reports a client that has seen a newer zxid than this server has, and returns false for it.
@@ -183,6 +194,18 @@ impl ServerCore {
         mutant!(ReconnectDoesNotWait, let after = Zxid::ZERO);
         leader.queue_sync(SyncWaiter::Reconnect(conn), after);
         self.complete_syncs(cx);
+    }
+
+    /// Completes a reconnect that the leader has accepted, after a `sync`.
+    pub(super) fn finish_reconnect_after_sync(&mut self, conn: ConnId, last_zxid_seen: Zxid) {
+        let Some(session) = self.connections.get(conn).map(|it| it.session) else { return };
+
+        if let Role::Leading(preparer, leader) = &mut self.role {
+            leader.queue_sync(SyncWaiter::Reconnect(conn), preparer.last_zxid());
+        } else {
+            let is_valid = Some(true);
+            self.sync_revalidation(Revalidation { conn, session, last_zxid_seen, is_valid });
+        }
     }
 
     /// Completes a reconnect that the leader has accepted.

@@ -33,9 +33,14 @@ impl ServerCore {
 
         // Without the `sync`, the client could miss the writes of its previous connection.
         mutant!(MovedSessionUnsynced, return);
+        let is_valid = is_local.then_some(true);
+        self.sync_revalidation(Revalidation { conn, session, last_zxid_seen, is_valid });
+    }
+
+    /// Sends the `sync` whose reply completes a reconnect.
+    pub(super) fn sync_revalidation(&mut self, revalidation: Revalidation) {
+        let session = revalidation.session;
         if let Some(learner) = self.role.learner_mut() {
-            let is_valid = is_local.then_some(true);
-            let revalidation = Revalidation { conn, session, last_zxid_seen, is_valid };
             learner.syncs.push_back(LearnerSyncWaiter::Revalidation(revalidation));
         }
         self.send_to_leader(PeerMessage::Request(ForwardedRequest::sync(session)));

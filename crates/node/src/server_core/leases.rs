@@ -31,9 +31,20 @@ impl ServerCore {
             (Some(_), Some(_)) | (None, None) => {}
         }
 
-        if self.failover.is_renewal_due(cx.now.mono_ms) {
+        let now_ms = cx.now.mono_ms;
+        if self.failover.is_renewal_due(now_ms)
+            && !(self.is_idle() && self.failover.skip_renewal(now_ms))
+        {
             self.renew_lease(cx);
         }
+    }
+
+    /// True if a renewal would decide nothing. A late grant keeps a leader from expiring sessions,
+    /// and makes a member that is cut off refuse new clients.
+    fn is_idle(&self) -> bool {
+        let has_clients = self.connections.iter().next().is_some();
+        let is_in_contact = self.replication.member().is_some_and(|it| it.peer.is_in_contact());
+        !has_clients && self.sessions.global().is_empty() && is_in_contact
     }
 
     pub(super) fn start_lease(&mut self, cx: &mut Context<'_>, preceding: Epoch) {
@@ -156,7 +167,16 @@ impl ServerCore {
 
         connection.enter(LeaseState::Leased);
         connection.attached_at = since;
-        self.finish_reconnect(cx, conn, last_zxid_seen);
+
+        // The client's last server may have applied a proposal on a notice, before the leader
+        // could commit it.
+        let is_in_flight =
+            self.visible_zxid(&cx.replica.tree) < last_zxid_seen && last_zxid_seen <= since;
+        if is_in_flight {
+            self.finish_reconnect_after_sync(conn, last_zxid_seen);
+        } else {
+            self.finish_reconnect(cx, conn, last_zxid_seen);
+        }
     }
 
     /// Settles the claims of the renewal in flight, and extends the lease.

@@ -60,6 +60,11 @@ impl SilenceTimer {
         self.is_isolated
     }
 
+    /// True if the leader hears a quorum and this learner, and has missed no heartbeat.
+    pub(crate) fn is_in_contact(self) -> bool {
+        !self.is_isolated && self.ticks_since_ping <= 1
+    }
+
     /// See [`Peer::leader_working_ms`](crate::Peer::leader_working_ms).
     pub(crate) fn working_ms(self) -> Option<i64> {
         self.working_ms.filter(|_| !self.is_isolated)

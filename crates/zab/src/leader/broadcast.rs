@@ -161,8 +161,18 @@ impl Leader {
         }
     }
 
+    /// Handles an advance of the leader's own durable position.
+    pub(crate) fn handle_persisted<P: Clone>(
+        &mut self,
+        history: &mut History<P>,
+        ctx: &mut Context<'_, P>,
+    ) {
+        self.advance_commit(history, ctx);
+        self.send_notices(history, ctx);
+    }
+
     /// Checks for a new quorum after the leader or a learner has made more of the log durable.
-    pub(crate) fn advance_commit<P: Clone>(
+    pub(super) fn advance_commit<P: Clone>(
         &mut self,
         history: &mut History<P>,
         ctx: &mut Context<'_, P>,
@@ -220,14 +230,22 @@ impl Leader {
         self.learners.takes_cumulative_commits(to)
     }
 
-    /// The commit rule.
     fn is_logged_by_quorum<P: Clone>(
         &self,
         zxid: Zxid,
         history: &History<P>,
         ctx: &Context<'_, P>,
     ) -> bool {
-        let has_logged = |server| self.has_logged(server, zxid, history, ctx.me);
+        self.meets_commit_rule(zxid, |server| self.has_logged(server, zxid, history, ctx.me), ctx)
+    }
+
+    /// The commit rule: true if the servers that have logged a proposal commit it.
+    pub(super) fn meets_commit_rule<P>(
+        &self,
+        zxid: Zxid,
+        has_logged: impl Fn(ServerId) -> bool + Copy,
+        ctx: &Context<'_, P>,
+    ) -> bool {
         let can_log = with_leader(true, self.learners.select(LearnerProgress::can_ack), ctx);
         ctx.config.is_commit_quorum(zxid, has_logged)
             && ctx.config.is_logged_in_foreign_lists(has_logged, can_log)

@@ -392,14 +392,16 @@ impl Leader {
 
         // The leader may have got an id since it admitted the learner.
         let last = self.learners.iter().find(|(id, _)| *id == server).and_then(|(_, it)| it.last());
+        let last = last.unwrap_or(Zxid::ZERO);
         let report = self.learners.report(server);
-        if !ctx.admits(server, report, last.unwrap_or(Zxid::ZERO), self.established_epoch()) {
+        if !ctx.admits(server, report, last, self.established_epoch()) {
             self.drop_learner(server, Some(PeerFault::ForeignEnsemble), ctx);
             return;
         }
 
         // Before the epoch is established, its whole initial history is sent as committed.
-        let commit_point = if self.is_leading() { history.committed() } else { self.initial };
+        let committed = if self.is_leading() { history.committed() } else { self.initial };
+        let commit_point = self.commit_point_for(server, last, committed);
 
         // Java learners activate this configuration at UPTODATE, so it is never a change that is
         // proposed in this epoch and not yet committed.

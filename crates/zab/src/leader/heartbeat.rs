@@ -10,6 +10,7 @@ use base::ServerId;
 use super::{Leader, has_quorum};
 use crate::context::Context;
 use crate::detector::{Heartbeat, Stance};
+use crate::packet::PingSeq;
 
 impl Leader {
     /// The failover timeout, if fast failover is on.
@@ -19,6 +20,16 @@ impl Leader {
 
     pub(crate) fn working_ms(&self) -> Option<i64> {
         self.heartbeat?.working_ms()
+    }
+
+    /// The lowest number that the next heartbeat can have, and when it is due.
+    pub(crate) fn next_heartbeat(&self) -> Option<(PingSeq, i64)> {
+        Some((self.learners.last_ping() + 1, self.heartbeat?.due_ms()))
+    }
+
+    /// True if fast failover is on, and a quorum was heard at the last heartbeat.
+    pub(crate) fn hears_quorum(&self) -> bool {
+        self.heartbeat.is_some_and(|heartbeat| !heartbeat.is_isolated())
     }
 
     /// The number of epochs between this leader's last `currentEpoch` and its own. A quorum would
@@ -57,11 +68,9 @@ impl Leader {
         self.learners.select(move |it| !it.is_observer() && it.was_seen_since(since_ms))
     }
 
-    /// Sends the next heartbeat, if it is due.
-    pub(super) fn tick_heartbeat<P>(&mut self, ctx: &mut Context<'_, P>) {
-        let Some(mut heartbeat) = self.heartbeat.filter(|it| it.due_ms() <= ctx.now_ms) else {
-            return;
-        };
+    /// Sends a heartbeat if one is due, and then returns the time of the next.
+    pub(super) fn tick_heartbeat<P>(&mut self, ctx: &mut Context<'_, P>) -> Option<i64> {
+        let mut heartbeat = self.heartbeat.filter(|it| it.due_ms() <= ctx.now_ms)?;
 
         // With a stalled disk, the leader commits only what a quorum of its followers has logged.
         let hears_quorum =
@@ -74,6 +83,7 @@ impl Leader {
         self.learners.watch_lag();
         self.confirm_leadership(ctx);
         self.update_failover(ctx);
+        Some(heartbeat.due_ms())
     }
 
     /// True if closed links or the voters' reports show that this leader has lost its quorum, and

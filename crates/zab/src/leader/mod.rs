@@ -3,7 +3,8 @@
 //!
 //! 1. [`discovery`]: a quorum accepts a new epoch, and then makes the leader's history durable,
 //!    which commits all of it. [`witnesses`] says when a quorum is not enough.
-//! 2. [`broadcast`]: a proposal is committed, in order, once a quorum has logged it.
+//! 2. [`broadcast`]: a proposal is committed, in order, once a quorum has logged it. With a
+//!    [`notice`], a follower finds that out itself.
 //! 3. [`confirm`]: ping rounds prove that the leader still leads.
 //! 4. [`reconfig`]: a committed change of the configuration is activated.
 //! 5. [`heartbeat`] and [`succession`]: fast failover, and planned changes of the leader.
@@ -21,11 +22,12 @@ mod discovery;
 mod heartbeat;
 mod identity;
 mod learners;
+mod notice;
 mod reconfig;
 mod succession;
 mod witnesses;
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 use base::{Epoch, ServerId, Zxid, mutant};
 
@@ -75,6 +77,8 @@ pub(crate) struct Leader {
     has_exempt_voter: bool,
     /// The voters that have acknowledged NEWLEADER, on any link.
     synced_voters: BTreeSet<ServerId>,
+    /// The last notice to each follower. An entry stays even if the link is lost.
+    notices: BTreeMap<ServerId, Zxid>,
     /// The servers known to share this leader's epoch-0 history, if it has one.
     joined: BTreeSet<ServerId>,
     /// This server's `currentEpoch` when it was elected.
@@ -127,6 +131,7 @@ impl Leader {
             witnesses: BTreeSet::new(),
             has_exempt_voter: false,
             synced_voters: BTreeSet::new(),
+            notices: BTreeMap::new(),
             joined: BTreeSet::new(),
             previous_epoch: epochs.current(),
             initial,
@@ -213,6 +218,7 @@ impl Leader {
             | Packet::Snap(_)
             | Packet::Proposal(..)
             | Packet::Commit(_)
+            | Packet::Logged(_)
             | Packet::Inform(..)
             | Packet::CommitAndActivate(..)
             | Packet::InformAndActivate(..)
@@ -263,8 +269,9 @@ impl Leader {
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Result<(), StepDownReason> {
-        self.tick_heartbeat(ctx);
-        if ctx.now_ms < self.due_ms {
+        // The tick comes early to join a heartbeat, which saves every member a wake-up.
+        let next_heartbeat_ms = self.tick_heartbeat(ctx);
+        if next_heartbeat_ms.unwrap_or(ctx.now_ms) < self.due_ms {
             return Ok(());
         }
 
@@ -289,7 +296,9 @@ impl Leader {
         }
 
         self.schedule_tick(ctx);
-        self.learners.send_pings(ctx);
+        if next_heartbeat_ms.is_none() {
+            self.learners.send_pings(ctx);
+        }
         Ok(())
     }
 

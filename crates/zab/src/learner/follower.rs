@@ -2,6 +2,7 @@
 //!
 //! # Invariants
 //! - A follower acknowledges proposals in order, and only when they are durable.
+//! - It commits on the leader's notice only what is durable here too.
 
 use base::{ServerId, Zxid, mutant};
 
@@ -10,7 +11,7 @@ use super::link::{
 };
 use super::master::ObserverMaster;
 use crate::context::Context;
-use crate::contract::LeaderLostReason;
+use crate::contract::{Effect, LeaderLostReason};
 use crate::history::History;
 use crate::packet::Packet;
 
@@ -19,6 +20,8 @@ pub(crate) struct Follower {
     pub(crate) link: LeaderLink,
     pub(crate) master: ObserverMaster,
     pending_acks: PendingAcks,
+    /// The zxid of the last [`Packet::Logged`].
+    notice: Zxid,
 }
 
 impl Follower {
@@ -26,13 +29,12 @@ impl Follower {
     /// synchronization.
     pub(crate) fn new<P: Clone>(
         link: LeaderLink,
-        pending_acks: PendingAcks,
+        mut pending_acks: PendingAcks,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Follower {
-        let mut follower = Follower { link, master: ObserverMaster::default(), pending_acks };
-        follower.handle_persisted(history, ctx);
-        follower
+        pending_acks.send_durable(&link, history, ctx);
+        Follower { link, master: ObserverMaster::default(), pending_acks, notice: Zxid::ZERO }
     }
 
     pub(crate) fn receive<P: Clone>(
@@ -51,6 +53,11 @@ impl Follower {
                 log_proposal(zxid, txn, history, ctx)
             }
             Packet::Commit(zxid) => self.commit(zxid, None, history, ctx),
+            Packet::Logged(zxid) if zxid <= history.last() => {
+                self.notice = zxid;
+                self.commit_noticed(history, ctx);
+                Ok(())
+            }
             Packet::CommitAndActivate(zxid, successor) => {
                 self.commit(zxid, Some(successor), history, ctx)
             }
@@ -92,6 +99,7 @@ impl Follower {
             | Packet::InformAndActivate(..)
             | Packet::NewLeader(..)
             | Packet::Rejected(_)
+            | Packet::Logged(_)
             | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }
     }
@@ -120,9 +128,23 @@ impl Follower {
     /// Acknowledges the proposals that have become durable.
     pub(crate) fn handle_persisted<P: Clone>(
         &mut self,
-        history: &History<P>,
+        history: &mut History<P>,
         ctx: &mut Context<'_, P>,
     ) {
+        // The ACK goes before any reply, so that the leader lags as little as possible.
         self.pending_acks.send_durable(&self.link, history, ctx);
+        self.commit_noticed(history, ctx);
+    }
+
+    /// Commits the proposals that are durable both on the leader and here. A notice covers no change
+    /// of the configuration, so there is none to activate.
+    fn commit_noticed<P: Clone>(&self, history: &mut History<P>, ctx: &mut Context<'_, P>) {
+        let upto = self.notice.min(history.persisted());
+        mutant!(NoticeAloneCommits, let upto = self.notice);
+
+        if upto > history.committed() {
+            history.commit(upto);
+            ctx.effects.push_back(Effect::Commit(upto));
+        }
     }
 }

@@ -18,6 +18,7 @@ impl Learner {
             ctx.election.elected_epoch() == Some(epoch) || self.diff_upto > epoch.start_zxid();
 
         self.diff_start = Some(start);
+        self.kept_upto = start;
         self.may_dispute = is_established || !ctx.is_voter();
     }
 

@@ -74,6 +74,7 @@ impl ObserverMaster {
             | Packet::Snap(_)
             | Packet::Proposal(..)
             | Packet::Commit(_)
+            | Packet::Logged(_)
             | Packet::Inform(..)
             | Packet::CommitAndActivate(..)
             | Packet::InformAndActivate(..)

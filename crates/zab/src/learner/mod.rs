@@ -123,6 +123,8 @@ pub(crate) struct Learner {
     deferred_identity: Option<Arc<IdentityReport>>,
     /// Where the log ended when a DIFF or TRUNC began.
     diff_start: Option<Zxid>,
+    /// As `diff_start`, and kept if the DIFF can no longer be rejected.
+    kept_upto: Zxid,
     /// True if this server may reject what follows for not fitting its tree.
     may_dispute: bool,
 }
@@ -132,6 +134,7 @@ impl Learner {
     pub(crate) fn start<P: Clone>(
         link: LeaderLink,
         snapshot_request: Option<SnapshotRequest>,
+        serves_observers: bool,
         history: &History<P>,
         ctx: &mut Context<'_, P>,
     ) -> Learner {
@@ -140,7 +143,14 @@ impl Learner {
             lease_settings: state.lease_settings,
             ..state.report(history.last())
         };
+
+        // An observer that has got a transaction ahead of the leader's commit point could move to
+        // the leader, which would truncate it.
+        mutant!(NoticeReachesObservers, let serves_observers = false);
+        let takes_notices = ctx.identity.is_some() && !serves_observers;
+
         let info = LearnerInfo {
+            takes_notices,
             is_observer,
             config_version: ctx.config.committed().version,
             supports_failover: ctx.timing.failover_ms.is_some(),
@@ -165,6 +175,7 @@ impl Learner {
             in_flight_max: ctx.timing.in_flight_max,
             deferred_identity: None,
             diff_start: None,
+            kept_upto: Zxid::ZERO,
             may_dispute: false,
         }
     }
@@ -263,6 +274,7 @@ impl Learner {
             | Packet::Snap(_)
             | Packet::NewLeader(..)
             | Packet::UpToDate
+            | Packet::Logged(_)
             | Packet::Ping(_)
             | Packet::Failover(_)
             | Packet::TakeOver { .. }
@@ -615,8 +627,14 @@ impl Learner {
         ctx: &mut Context<'_, P>,
     ) {
         let is_established = self.committed.max(self.diff_upto) > self.link.epoch.start_zxid();
+
+        // The leader may rely on the log that it has left in place, as after a notice.
+        let is_durable = history.persisted() >= self.kept_upto;
+        mutant!(KeptLogCountsEarly, let is_durable = true);
+
         if self.phase == Phase::ReceivingDiff
             && is_established
+            && is_durable
             && self.committed > history.applied()
         {
             history.commit(self.committed);

@@ -53,6 +53,7 @@ impl Observer {
             | Packet::Snap(_)
             | Packet::NewLeader(..)
             | Packet::Rejected(_)
+            | Packet::Logged(_)
             | Packet::TakeOver { .. }
             | Packet::UpToDate => Err(LeaderLostReason::ProtocolViolation),
         }

@@ -36,7 +36,7 @@ use crate::context::{Context, Restore};
 use crate::contract::{
     Effect, ElectionCause, InitialState, Input, LeaderLostReason, StepDownReason,
 };
-use crate::detector::Detector;
+use crate::detector::{Detector, SilenceTimer};
 use crate::election::{Election, ElectionContext};
 use crate::epochs::EpochState;
 use crate::evidence::Evidence;
@@ -279,6 +279,15 @@ impl<P: Clone> Peer<P> {
         }
     }
 
+    /// True if the heartbeats of fast failover show no fault between this server, its leader and a
+    /// quorum.
+    #[must_use]
+    pub fn is_in_contact(&self) -> bool {
+        let silence = self.role.serving_link().and_then(|link| link.silence);
+        self.role.leader().is_some_and(Leader::hears_quorum)
+            || silence.is_some_and(SilenceTimer::is_in_contact)
+    }
+
     /// No epoch between this one and the [serving epoch](Peer::serving_epoch) was established.
     #[must_use]
     pub fn preceding_epoch(&self) -> Option<Epoch> {
@@ -411,6 +420,14 @@ impl<P: Clone> Peer<P> {
         // With an authorization that has expired, the leader must not confirm itself alone.
         self.consult_oracle(now_ms);
         self.with_role(now_ms, |role, _, ctx| Some(role.leader_mut()?.confirm_leadership(ctx)))
+    }
+
+    /// The number to await in [`Effect::Confirmed`] in place of a new ping round, if this server
+    /// leads and its next heartbeat is due by that time.
+    #[must_use]
+    pub fn heartbeat_due_by(&self, deadline_ms: i64) -> Option<PingSeq> {
+        let (ping_seq, due_ms) = self.role.leader()?.next_heartbeat()?;
+        (due_ms <= deadline_ms).then_some(ping_seq)
     }
 
     /// True if a request that this follower has forwarded confirms the leader, as a ping would. The

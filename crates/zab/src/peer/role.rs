@@ -197,7 +197,7 @@ impl Role {
         ctx: &mut Context<'_, P>,
     ) {
         match self {
-            Role::Leading(leader) => leader.advance_commit(history, ctx),
+            Role::Leading(leader) => leader.handle_persisted(history, ctx),
             Role::Learning(learner) => learner.handle_persisted(history, ctx),
             Role::Following(follower) => follower.handle_persisted(history, ctx),
             Role::Looking | Role::Backoff(..) | Role::Connecting(_) | Role::Observing(_) => {}

@@ -351,11 +351,13 @@ impl<P: Clone> Peer<P> {
 
     pub(super) fn handle_connected(&mut self, now_ms: i64, to: ServerId) {
         let snapshot_request = self.snapshot_request;
+        let serves_observers = self.masters.is_some();
         self.with_role(now_ms, |role, history, ctx| {
             if let Role::Connecting(link) = *role
                 && link.leader == to
             {
-                let learner = Learner::start(link, snapshot_request, history, ctx);
+                let learner =
+                    Learner::start(link, snapshot_request, serves_observers, history, ctx);
                 role.change_to(Role::Learning(learner));
             }
         });

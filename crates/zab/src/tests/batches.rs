@@ -43,7 +43,9 @@ fn only_servers_that_know_ids_get_cumulative_acks_and_commits() {
         assert_eq!(deliver(follower, leader, now_ms), expected(Packet::Ack));
 
         leader.handle(now_ms, Input::Persisted(leader.history().position(zxids[3])));
-        assert_eq!(deliver(leader, follower, now_ms), expected(Packet::Commit));
+        let notice = follower.identity_report().is_some().then_some(Packet::Logged(zxids[3]));
+        let expected = Vec::from_iter(expected(Packet::Commit).into_iter().chain(notice));
+        assert_eq!(deliver(leader, follower, now_ms), expected);
         assert_eq!(follower.history().committed(), zxids[2]);
     }
 }

@@ -12,7 +12,7 @@ use super::gray_faults::GrayFault;
 use crate::{ElectionCause, ElectionTimeouts, LeaderLostReason, StepDownReason, Timing};
 
 /// All timeouts are zero, so any timer may fire at any moment.
-const TIMING: Timing = Timing {
+pub(super) const TIMING: Timing = Timing {
     failover_ms: None,
     tick_ms: 0,
     init_ms: 0,
@@ -25,23 +25,23 @@ const TIMING: Timing = Timing {
 
 /// How many optional events may still occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Budget {
-    crashes: u8,
+pub(super) struct Budget {
+    pub(super) crashes: u8,
     /// Losses of a notification, or of links with their in-flight packets.
-    losses: u8,
-    timeouts: u8,
-    proposals: u8,
+    pub(super) losses: u8,
+    pub(super) timeouts: u8,
+    pub(super) proposals: u8,
     /// Silent servers, stalled disks and transfers of the leadership.
-    gray_faults: u8,
+    pub(super) gray_faults: u8,
     /// How often one clock may gain a second.
-    leaps: u8,
+    pub(super) leaps: u8,
     /// How often an in-flight event may run out of turn; `None` means without limit.
-    reorderings: Option<u8>,
+    pub(super) reorderings: Option<u8>,
 }
 
 impl Budget {
     /// No faults, in any order.
-    const NOTHING: Budget = Budget {
+    pub(super) const NOTHING: Budget = Budget {
         crashes: 0,
         losses: 0,
         timeouts: 0,
@@ -78,14 +78,14 @@ impl Budget {
 }
 
 /// A plain `cargo test` ends each search after this many states.
-const SAMPLE_STATES: usize = 1500;
+pub(super) const SAMPLE_STATES: usize = 1500;
 
 fn is_cut_short(states: usize) -> bool {
     sample_or(states > SAMPLE_STATES, false)
 }
 
 /// Visits every reachable state, and returns their number. The cluster checks the invariants.
-fn explore(cluster: Cluster, budget: Budget) -> usize {
+pub(super) fn explore(cluster: Cluster, budget: Budget) -> usize {
     explore_causes(cluster, budget).0
 }
 
@@ -156,7 +156,7 @@ fn three_servers_whose_logs_differ_agree_in_every_order() {
     assert!(states > sample_or(SAMPLE_STATES, 10_000), "{states}");
 }
 
-fn settle(cluster: &mut Cluster) {
+pub(super) fn settle(cluster: &mut Cluster) {
     while let Some(next) = cluster.in_flight().first().copied() {
         cluster.act(next);
     }

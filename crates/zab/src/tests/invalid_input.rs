@@ -21,7 +21,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
     let odd = pick(prng, &[Zxid::NONE, Zxid::ZERO, Zxid(i64::MAX), Zxid(last.0.wrapping_sub(1))]);
     let zxid = if prng.below(8) == 0 { odd } else { pick(prng, &zxids) };
     let from = ServerId(pick(prng, &[2, 2, 2, 2, 2, 1, 3]));
-    let packet = match prng.below(28) {
+    let packet = match prng.below(29) {
         0..4 => {
             let state =
                 pick(prng, &[State::Looking, State::Leading, State::Following, State::Suspecting]);
@@ -33,6 +33,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
         5 | 6 => Packet::LearnerInfo(LearnerInfo {
             is_observer: from == ServerId(3),
             supports_failover: !prng.one_in(4),
+            takes_notices: prng.one_in(2),
             identity: prng.one_in(2).then(|| any_report(prng)),
             check: pick(prng, &[TreeCheck::Unknown, TreeCheck::Matches, TreeCheck::Differs]),
             ..LearnerInfo::follower(epoch)
@@ -58,6 +59,7 @@ fn network_input(prng: &mut Prng, peer: &Peer<u32>, epoch: Epoch) -> Input<u32> 
         24 => Packet::TakeOver { after_stall: prng.one_in(2) },
         25 => Packet::Identity(any_report(prng)),
         26 => return Input::Identified(from, Some(any_report(prng))),
+        27 => Packet::Logged(zxid),
         _ => Packet::Rejected(zxid),
     };
     Input::Received(from, packet)

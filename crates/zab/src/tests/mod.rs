@@ -15,6 +15,7 @@ mod identity;
 mod invalid_input;
 mod known_faults;
 mod learner;
+mod notices;
 mod observer_masters;
 mod online_restore;
 mod oracle;

@@ -50,6 +50,9 @@ impl ProtocolChecker {
             Packet::Ack(zxid) if zxid.counter() > 0 && *zxid > durable => violation(format!(
                 "acknowledges {zxid}, but its log is durable only up to {durable}"
             )),
+            Packet::Logged(zxid) if *zxid > durable => violation(format!(
+                "sends a notice of {zxid}, but its log is durable only up to {durable}"
+            )),
             _ => Ok(()),
         }
     }

@@ -51,6 +51,7 @@ impl SyncStep {
             Packet::Ping(_) | Packet::Failover(_) | Packet::TakeOver { .. } => {
                 Err(SyncStep::NewLeader)
             }
+            Packet::Logged(_) => Err(SyncStep::UpToDate),
             Packet::Ack(_) | Packet::Pong(_) => Err(SyncStep::NewLeaderAck),
         }
     }

@@ -6,7 +6,8 @@ pub(crate) mod fault;
 mod features;
 pub(crate) mod gray;
 pub(crate) mod membership;
-pub(crate) mod operations;
+pub(crate) mod notices;
+mod operations;
 pub(crate) mod waits;
 mod wipes;
 
@@ -245,6 +246,7 @@ impl Plan {
             Plan::for_operations,
             Plan::for_restore,
             Plan::for_wipes,
+            Plan::for_notices,
             Plan::for_online_restore,
             Plan::for_local_sessions,
             Plan::for_read_only_mode,

@@ -41,6 +41,8 @@ const RECONFIG_MUTANTS: &[Mutant] = &[
     Mutant::ReconfigIgnoresVersion,
 ];
 
+const NOTICE_MUTANTS: &[Mutant] = &[Mutant::NoticedTailTruncated, Mutant::NoticeOvertakesSync];
+
 const FAILOVER_MUTANTS: &[Mutant] = &[
     Mutant::PreVoteSkipped,
     Mutant::WritesRepeatedInEpoch,
@@ -93,6 +95,8 @@ const DIRECTED_MUTANTS: &[Mutant] = &[
     Mutant::ForkIgnored,
     Mutant::EmptyVoterGetsDiff,
     Mutant::UnknownEpochIsLost,
+    Mutant::NoticeReachesObservers,
+    Mutant::KeptLogCountsEarly,
     // While the new voters are empty, the rule of witnesses also prevents the second quorum.
     Mutant::ForeignListIgnored,
     // The recipes also read the clock, which hides it from programs that hold a lock only briefly.
@@ -132,6 +136,7 @@ pub fn plan_for_mutant(mutant: Mutant, seed: u64) -> Plan {
         Some((_, recipe)) => Plan::for_recipe(seed, *recipe),
         None if mutant == Mutant::AheadMemberDeposes => Plan::for_restore(seed),
         None if mutant == Mutant::EmptyVoterIsWitness => Plan::for_wipes(seed),
+        None if NOTICE_MUTANTS.contains(&mutant) => Plan::for_notices(seed),
         None if RECONFIG_MUTANTS.contains(&mutant) => Plan::for_reconfig(seed),
         None if WAIT_MUTANTS.contains(&mutant) => Plan::for_waits(seed),
         None if mutant == Mutant::IdleSessionIsRenewed => Plan::for_silent_clients(seed),

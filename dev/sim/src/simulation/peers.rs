@@ -245,6 +245,7 @@ impl Simulation {
             let (mismatch, host_effect) =
                 (process.shell.digest_mismatch.take(), process.shell.effects.pop_front());
             for (before, zxid) in applied {
+                self.check_first_commit(server, zxid);
                 self.checker.on_delivery(server, before, zxid);
                 self.check_joint_commit(server, zxid);
                 let processes = self.hosts.iter().filter_map(|host| host.process.as_ref());
@@ -593,14 +594,27 @@ impl Simulation {
             host.process.as_ref().map_or(host.durable, |process| process.worker.durable());
     }
 
-    /// Checks that a transaction is durable on a quorum when the leader applies it. This is checked
-    /// only then, because a disk may lose it later. `check_joint_commit` covers reconfigurations.
+    /// Checks that a transaction is durable on a quorum when the leader applies it. This is not
+    /// checked later, because a disk may lose it. `check_joint_commit` covers reconfigurations.
     pub(super) fn check_committed(&mut self, server: usize) {
         let host = &mut self.hosts[server];
         let leader = host.process.as_ref().filter(|it| it.mode() == ServerMode::Leading);
         let led = leader.map(Process::last_zxid);
         let before = std::mem::replace(&mut host.last_committed, led);
-        let Some(committed) = led.filter(|_| led != before) else { return };
+        if let Some(committed) = led.filter(|_| led != before) {
+            self.check_durable_on_quorum(server, committed);
+        }
+    }
+
+    /// Checks the same for a follower that applies a transaction before its leader, on a notice.
+    fn check_first_commit(&mut self, server: usize, zxid: Zxid) {
+        let mode = self.hosts[server].process.as_ref().map(Process::mode);
+        if mode == Some(ServerMode::Following) && !self.checker.deliveries.is_delivered(zxid) {
+            self.check_durable_on_quorum(server, zxid);
+        }
+    }
+
+    fn check_durable_on_quorum(&mut self, server: usize, committed: Zxid) {
         let keeps = |voter: usize| {
             let mut hosts = self.hosts.iter().enumerate();
             hosts.any(|(it, host)| {

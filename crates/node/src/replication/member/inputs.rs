@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use base::{Capabilities, Now, ServerId, SessionId};
+use base::{Capabilities, Now, ServerId, SessionId, mutant};
 use tree::Tree;
 use wire::{ElectionNotification, LeaseId, LeaseRequest, LogEntry, SessionTouch, Txn};
 use zab::{Input, Packet, PeerFault, QuorumConfig, Retention};
@@ -107,6 +107,9 @@ impl QuorumMember {
             PeerMessage::Zab(Packet::LearnerInfo(info)) => {
                 self.handle_learner_info(role, tree, now, from, info)
             }
+            // The notice may cover a write whose reply must follow that of the `sync`. Only COMMIT
+            // keeps that order. A notice that precedes a `sync` covers no later write.
+            PeerMessage::Zab(Packet::Logged(_)) if awaits_sync_reply(role) => {}
             PeerMessage::Zab(packet) => self.handle_packet(role, tree, now, from, packet),
             PeerMessage::Pong(ping_seq, touched) => {
                 let is_synced = self.is_followed_by(from);
@@ -209,6 +212,11 @@ impl QuorumMember {
             self.handle_zab_input(role, now, Input::HistoryFull);
         }
     }
+}
+
+fn awaits_sync_reply(role: &Role) -> bool {
+    mutant!(NoticeOvertakesSync, return false);
+    matches!(role, Role::Learning(learner) if !learner.syncs.is_empty())
 }
 
 /// The result of validating a packet from another server.

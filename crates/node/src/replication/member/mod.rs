@@ -79,6 +79,7 @@ impl Queued {
                     Packet::Proposal(..)
                         | Packet::Ack(_)
                         | Packet::Commit(_)
+                        | Packet::Logged(_)
                         | Packet::CommitAndActivate(..)
                         | Packet::Inform(..)
                         | Packet::InformAndActivate(..)

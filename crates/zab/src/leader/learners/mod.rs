@@ -114,6 +114,7 @@ pub(crate) struct LearnerProgress {
     lag: LagWatch,
     last_seen_ms: i64,
     supports_failover: bool,
+    takes_notices: bool,
     /// As in [`LearnerStatus`].
     other_lease_settings: Option<LeaseSettings>,
     /// True if the learner is empty, and must not get the history in parts.
@@ -167,6 +168,11 @@ impl LearnerProgress {
     /// True if the learner is synchronized, and acknowledges proposals before they are committed.
     pub(crate) fn can_ack(&self) -> bool {
         self.is_synced() && self.feed == Feed::Proposals
+    }
+
+    /// True if the learner is a synchronized follower that commits on [`Packet::Logged`].
+    pub(crate) fn takes_notices(&self) -> bool {
+        self.takes_notices && self.can_ack()
     }
 
     /// The last zxid from the learner's ACKEPOCH; `None` before that.
@@ -271,6 +277,7 @@ impl LearnerSet {
             has_matching_tree: info.check == TreeCheck::Matches,
             last_seen_ms: ctx.now_ms,
             supports_failover: info.supports_failover && other_lease_settings.is_none(),
+            takes_notices: info.takes_notices,
             other_lease_settings,
             ..Default::default()
         };
@@ -547,7 +554,10 @@ impl LearnerSet {
             let is_cumulative = change.is_none() && self.takes_cumulative_commits(server);
             let implied = if is_cumulative { entries.len().saturating_sub(1) } else { 0 };
 
-            for &(zxid, ref txn) in entries.clone().skip(implied) {
+            // A returning follower's history can pass the commit point. Java exits at a COMMIT of
+            // a transaction that it has already applied.
+            let unsent = entries.clone().skip(implied);
+            for &(zxid, ref txn) in unsent.filter(|(zxid, _)| Some(*zxid) > learner.sent_upto) {
                 if learner.feed == Feed::Commits {
                     ctx.send(server, Packet::Proposal(zxid, txn.clone()));
                 }

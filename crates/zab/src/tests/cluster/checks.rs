@@ -28,7 +28,7 @@ impl Server {
             Packet::Ack(zxid) if zxid.counter() == 0 => {
                 assert!(self.epochs.current >= zxid.epoch(), "{packet:?}: {self:?}");
             }
-            Packet::Ack(zxid) => {
+            Packet::Ack(zxid) | Packet::Logged(zxid) => {
                 assert!(self.log.iter().any(|(logged, _)| logged == zxid), "{packet:?}: {self:?}");
             }
             Packet::AckEpoch { current: Some(current), .. } => {
@@ -96,6 +96,17 @@ impl Cluster {
         if committed.len() > self.committed.len() {
             self.committed = committed;
         }
+    }
+
+    /// Asserts that the last commit is durable on a quorum. That finds a mistake at once, while the
+    /// loss of the write would take further faults.
+    pub(super) fn check_copies(&self) {
+        let Some(last) = self.committed.last().filter(|_| self.keeps_quorum_of_copies) else {
+            return;
+        };
+
+        let has_copy = |id| self.servers[&id].log.contains(last);
+        assert!(self.ensemble.quorum.is_met(has_copy), "commit {} lacks a quorum", last.0);
     }
 
     /// Asserts that an epoch has one leader, which has all transactions committed before, and that

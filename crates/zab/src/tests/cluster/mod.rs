@@ -148,6 +148,8 @@ pub(super) struct Cluster {
     /// The seed of the observers' choice, if followers serve them.
     pub(super) observer_masters: Option<u64>,
     pub(super) has_oracle: bool,
+    /// True if no disk is lost and the voters stay, so that each commit stays on a quorum of disks.
+    pub(super) keeps_quorum_of_copies: bool,
     pub(super) gray: GrayState,
     /// Why roles have ended, until a test takes the list.
     pub(super) causes: Vec<ElectionCause>,
@@ -203,6 +205,7 @@ impl Cluster {
             was_restored: false,
             observer_masters: None,
             has_oracle: false,
+            keeps_quorum_of_copies: false,
             gray: GrayState::default(),
             causes: Vec::new(),
         }
@@ -240,6 +243,12 @@ impl Cluster {
     pub(super) fn snapshot_in_flight(&self) -> Option<(ServerId, ServerId)> {
         let is_next = |link: &VecDeque<Frame>| matches!(link.front(), Some(Frame::Snapshot(..)));
         self.links.iter().find(|(_, link)| is_next(link)).map(|(ends, _)| *ends)
+    }
+
+    /// The packet that is next on a link, if any.
+    pub(super) fn next_packet(&self, from: ServerId, to: ServerId) -> Option<Packet<u32>> {
+        let Frame::Packet(packet) = self.links.get(&(from, to))?.front()? else { return None };
+        Some(packet.clone())
     }
 
     /// The in-flight events that can run next.
@@ -291,6 +300,7 @@ impl Cluster {
             Action::Gray(id, fault) => self.inject(id, fault),
         }
         self.check_forwarded_syncs();
+        self.check_copies();
     }
 
     // --- starts, crashes and links
@@ -615,7 +625,8 @@ impl Cluster {
                 {
                     self.handle(to, Input::ReconfigProposed(from, next.clone()));
                 }
-                let is_full = matches!(packet, Packet::Commit(zxid) if zxid.0 % 2 == 0);
+                let is_full =
+                    matches!(packet, Packet::Commit(zxid) | Packet::Diff(zxid) if zxid.0 % 2 == 0);
                 self.handle(to, Input::Received(from, packet));
                 if is_full {
                     self.handle(to, Input::HistoryFull);
