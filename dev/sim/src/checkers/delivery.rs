@@ -79,6 +79,11 @@ impl DeliveryChecker {
         later.any(|(_, ends)| members.is_quorum(|server| ends.get(&server) == Some(&zxid)))
     }
 
+    /// The server that has proposed this transaction.
+    pub(crate) fn leader_of(&self, zxid: Zxid) -> Option<usize> {
+        self.epochs.get(&epoch_of(zxid)).map(|epoch| epoch.leader)
+    }
+
     /// The newest epoch that was established.
     pub(crate) fn newest_epoch(&self) -> Option<i64> {
         self.epochs.keys().next_back().copied()

@@ -602,19 +602,23 @@ impl Simulation {
         let led = leader.map(Process::last_zxid);
         let before = std::mem::replace(&mut host.last_committed, led);
         if let Some(committed) = led.filter(|_| led != before) {
-            self.check_durable_on_quorum(server, committed);
+            self.check_durable_on_quorum(server, server, committed);
         }
     }
 
     /// Checks the same for a follower that applies a transaction before its leader, on a notice.
     fn check_first_commit(&mut self, server: usize, zxid: Zxid) {
         let mode = self.hosts[server].process.as_ref().map(Process::mode);
-        if mode == Some(ServerMode::Following) && !self.checker.deliveries.is_delivered(zxid) {
-            self.check_durable_on_quorum(server, zxid);
+        if mode == Some(ServerMode::Following)
+            && !self.checker.deliveries.is_delivered(zxid)
+            && let Some(leader) = self.checker.deliveries.leader_of(zxid)
+        {
+            self.check_durable_on_quorum(server, leader, zxid);
         }
     }
 
-    fn check_durable_on_quorum(&mut self, server: usize, committed: Zxid) {
+    /// The quorum is one of the leader's list. During a rolling restart, a follower has another.
+    fn check_durable_on_quorum(&mut self, server: usize, leader: usize, committed: Zxid) {
         let keeps = |voter: usize| {
             let mut hosts = self.hosts.iter().enumerate();
             hosts.any(|(it, host)| {
@@ -624,7 +628,7 @@ impl Simulation {
                 self.id_of(it) == id(voter) && host.foreign.is_none() && was_durable
             })
         };
-        let lists = self.hosts[server].lists.as_ref().filter(|_| !self.mode.is_reconfigured());
+        let lists = self.hosts[leader].lists.as_ref().filter(|_| !self.mode.is_reconfigured());
         if lists.is_some_and(|lists| !lists.committed.is_quorum(keeps)) {
             let keep: Vec<usize> = (0..self.hosts.len()).filter(|it| keeps(*it)).collect();
             let what = format!(
